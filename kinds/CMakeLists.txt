@@ -8,7 +8,7 @@ function(files_of out folder)
 endfunction()
 
 files_of(matrix_spec matrix/spec
-    spec picture intake format npy_stream npz npy_type cell lookalike missing_rows sample labels
+    spec picture intake format npy_stream npz npy_type cell lookalike margins sample labels
     preamble table reader key literal exact
     origin gather stored notation
     npy operand plan mosaic render)

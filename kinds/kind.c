@@ -70,7 +70,6 @@ void taken_free(struct taken *t)
     buf_free(&t->refs);
     for (int i = 0; i < INPUT_OBJECTS_MAX; i++)
         free(t->objects[i]);
-    free(t->warning);
     *t = (struct taken){0};
 }
 

@@ -117,7 +117,6 @@ struct taken {
     struct buf body;
     struct buf refs; /* JSON text without a NUL; empty: none */
     char      *objects[INPUT_OBJECTS_MAX]; /* owned: addresses of the objects that refs stand for; NULL after the last */
-    char      *warning; /* owned: how the body may have been misread, valid as the option warning; or NULL */
 };
 
 /* Reads an input while it arrives, so that the gateway never holds its text.
@@ -137,6 +136,8 @@ struct intake {
     /* Optional, between the last feed and end: calls fn for each blob that end will peek into, with the length. */
     enum err (*each_blob)(void *ctx, void (*fn)(void *ctx, const char *name, size_t len), void *fn_ctx,
                           struct fault *why);
+    /* Optional, before the first feed: removes from args the parameters that say how to read the body. ERR_PARAM. */
+    enum err (*take_params)(void *ctx, struct args *args, struct fault *why);
 };
 
 /* What one member of a group may take, and how many should be had. */
@@ -153,8 +154,7 @@ struct result_face {
     uint64_t (*size)(void *ctx, int64_t piece);
     /* Fills out with the bytes at offset; false when they cannot be had. */
     bool (*read)(void *ctx, int64_t piece, uint64_t offset, void *out, size_t len);
-    const char *verified; /* JSON of the check that it stood, as the record has it; NULL or "": none. Only for open */
-    uint64_t    side;     /* rows and columns that a picture may have. Only for open */
+    uint64_t side; /* rows and columns that a picture may have. Only for open */
 };
 
 #define RENDER_SIZE_UNKNOWN UINT64_MAX

@@ -265,6 +265,11 @@ struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct 
     return a;
 }
 
+enum err ahead_take_params(struct ahead *a, struct args *args, struct fault *why)
+{
+    return a->intake->take_params ? a->intake->take_params(a->intake_ctx, args, why) : ERR_OK;
+}
+
 /* From here on the pool reads, if it has a place for one more body. The loop needs less memory, so the pool takes
  * only half of the budget. */
 static void enter_pool(struct ahead *a)

@@ -30,6 +30,9 @@ struct ahead;
 struct ahead *ahead_new(struct gateway *gw, const struct intake *intake, struct spill *spill,
                         void (*on_read)(void *ctx), void *ctx);
 
+/* As the intake's take_params, if it has one. */
+enum err ahead_take_params(struct ahead *a, struct args *args, struct fault *why) MUST_CHECK;
+
 /* part, is_first: as struct intake has them. */
 enum err ahead_feed(struct ahead *a, const char *part, bool is_first, const char *bytes, size_t len,
                     struct fault *why) MUST_CHECK;

@@ -413,6 +413,11 @@ static enum err want(void *spill, const char *name, void *bytes, size_t len, siz
     return ERR_OK;
 }
 
+enum err body_take_params(struct body *b, struct args *args, struct fault *why)
+{
+    return b->intake ? ahead_take_params(b->ahead, args, why) : ERR_OK;
+}
+
 enum err body_want_blobs(struct body *b, const struct args *args, struct fault *why)
 {
     const struct blobs_face face = {.ctx = b->spill, .peek = want, .resolve = resolve};

@@ -32,6 +32,9 @@ struct body_head body_head_of(struct request *r);
 enum err body_new(const struct body_head *head, struct gateway *gw, const struct kind_spec *kind, struct spill *spill,
                   struct body **out, struct fault *why) MUST_CHECK;
 
+/* Before body_feed: removes from args the parameters that say how to read the body. ERR_PARAM. */
+enum err body_take_params(struct body *b, struct args *args, struct fault *why) MUST_CHECK;
+
 /* In place of a body: a blob that there is already. ERR_BODY: the kind takes no file. ERR_NO_BLOB, here or
  * from body_end. */
 enum err body_refer(struct body *b, const char *blob, struct fault *why) MUST_CHECK;

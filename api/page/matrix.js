@@ -38,11 +38,17 @@ function shade(part) {
     return stops[i].map((value, n) => Math.round(value + (stops[i + 1][n] - value) * (at - i)));
 }
 
-/** Rounds to six significant digits. */
-const formatValue = (value) => {
-    if (value === null) return "–";
-    return Number.isInteger(value) && Math.abs(value) < 1e9 ? number(value) : String(Number(value.toPrecision(6)));
-};
+/** Six significant digits. A large number gets an exponent, since zeros in place of its digits would look exact. */
+const formatRounded = (value) => (Math.abs(value) < 99999.5 ? value.toPrecision(6) : value.toExponential(5));
+
+/** Whole numbers in full, as far as the browser holds them exactly. */
+function formatValue(value) {
+    if (Number.isSafeInteger(value)) return number(value);
+    return Math.abs(value) < 1e6 && Number(value.toPrecision(6)) === value ? String(value) : formatRounded(value);
+}
+
+/** The gateway has rounded the numbers of the map to six digits. */
+const formatBound = (value) => (Math.abs(value) < 1e6 ? formatValue(value) : formatRounded(value));
 
 class Product {
     constructor(job, { rows, cols, C: cells }) {
@@ -93,7 +99,7 @@ class Product {
             "div",
             null,
             this.map,
-            h("div", { class: "ramp" }, formatValue(this.range[0]), ramp, formatValue(this.range[1])),
+            h("div", { class: "ramp" }, formatBound(this.range[0]), ramp, formatBound(this.range[1])),
         );
     }
 

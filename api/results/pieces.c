@@ -218,11 +218,7 @@ bool pieces_may_block(const struct pieces *p) { return p->blobs; }
 
 const struct result_face *pieces_face(const struct pieces *p) { return &p->face; }
 
-void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side)
-{
-    p->face.verified = verified;
-    p->face.side = side;
-}
+void pieces_set_side(struct pieces *p, uint64_t side) { p->face.side = side; }
 
 enum err pieces_fault(const struct pieces *p, struct fault *why)
 {
@@ -247,7 +243,7 @@ static struct pieces *pieces_new(struct blob_store *blobs, _Atomic int *extra, c
     struct pieces *p = xcalloc(1, sizeof *p + count * sizeof *p->fences);
 
     p->layout = xstrdup(layout);
-    p->face = (struct result_face){p, p->layout, (int64_t)count, piece_size, read_piece, NULL, 0};
+    p->face = (struct result_face){p, p->layout, (int64_t)count, piece_size, read_piece, 0};
     if (blobs && blob_has_bucket(blobs)) {
         p->sources = xmalloc(READERS_MAX * sizeof *p->sources);
         p->face.size = source_size;

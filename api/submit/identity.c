@@ -34,15 +34,13 @@ static void put_reuse_options(const struct submit *s, struct buf *out)
             buf_printf(out, "%s=%s\n", job_options[digested[i]].name, s->msg->options[digested[i]]);
 }
 
-/* A repeated request is the same one even if its objects have changed since, perhaps by the job itself, and
- * whatever this release warns of. */
+/* A repeated request is the same one even if its objects have changed since, perhaps by the job itself. */
 static void put_request_options(const struct submit *s, struct buf *out)
 {
     char *options[JOB_OPTION_COUNT];
 
     memcpy(options, s->msg->options, sizeof options);
     options[JOB_OPTION_input_versions] = s->objects.unpinned;
-    options[JOB_OPTION_warning] = NULL;
     if (job_options_pack(out, options))
         buf_append(out, "", 1);
 }

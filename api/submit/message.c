@@ -95,6 +95,8 @@ static enum err begin_body(struct submit *s, const struct body_head *head, struc
         e = callback_check(s->gw, callback, why);
     if (!e)
         e = body_new(head, s->gw, s->kind, s->spill, &s->body, why);
+    if (!e)
+        e = body_take_params(s->body, s->args, why);
     object = s->options.values[JOB_OPTION_input_object];
     return e || !object ? e : body_refer_object(s->body, object, why);
 }
@@ -243,8 +245,6 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     memset(s->options.values, 0, sizeof s->options.values);
     if (*s->sender && !job_option_check(JOB_OPTION_sender, s->sender, why)) /* an invalid name is left out */
         m->options[JOB_OPTION_sender] = xstrdup(s->sender);
-    m->options[JOB_OPTION_warning] = input->warning;
-    input->warning = NULL;
     args_to_json(s->kind, s->args, &params);
     free(m->params);
     m->params = buf_detach(&params);

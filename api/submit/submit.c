@@ -203,7 +203,6 @@ static void answer_sender(struct submit *s)
     spill_drop(s->spill); /* the blobs of a refused or repeated job */
     spare_abandon(s->spare);
     if (!s->fn && s->request) {
-        s->outcome.warning = s->msg->options[JOB_OPTION_warning];
         submit_respond(s->request, &s->outcome);
         return; /* on_gone frees s */
     }
@@ -366,10 +365,6 @@ void submit_respond(struct request *r, const struct outcome *o)
     buf_reserve(&body, 256);
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) /* printf would cost 0.5 us per job */
         buf_text(&body, parts[i]);
-    if (o->warning) {
-        buf_text(&body, ",\"warning\":");
-        buf_json(&body, o->warning);
-    }
     buf_text(&body, "}\n");
     request_add_header(r, "Location", path);
     request_answer(r, accepted_status(r), "application/json", &body);

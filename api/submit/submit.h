@@ -39,7 +39,6 @@ struct outcome {
     const char          *detail; /* of an error */
     const char          *id, *kind, *state;
     const char          *output;    /* the object that the job writes, unless it waits for other jobs; or NULL */
-    const char          *warning;   /* about the body of a request for one job; or NULL */
     bool                 is_held;   /* the message is in the outbox */
     bool                 is_reused; /* reuse=1 found an earlier job */
     const struct denial *denial;    /* if the quota refused the job */

@@ -3,12 +3,17 @@
 #include "cli/client/fetch.h"
 #include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
+#include "cli/query.h"
 
-enum { OUTPUT_OPTION };
+enum { OUTPUT_OPTION, HEADER_OPTION, LABELS_OPTION };
 
 static const struct option options[] = {
     [OUTPUT_OPTION] = {"out", 'o', OPTION_FILE, "FILE",
                        "the product, as CSV or TSV if it is called *.csv or *.tsv, else as .npy; needed", 0, 0, NULL},
+    [HEADER_OPTION] = {"header", 0, OPTION_TEXT, "A,B",
+                       "rows of names above each table, a number or auto, such as 1,0; default auto", 0, 0, NULL},
+    [LABELS_OPTION] = {"labels", 0, OPTION_TEXT, "A,B", "columns of names at the left of each table, likewise", 0, 0,
+                       NULL},
     {0},
 };
 
@@ -75,6 +80,10 @@ static enum outcome submit(struct cli *cli, const char *product, json_t **job)
     if (has_object && (is_table(files[0]) || is_table(files[1])))
         return give_up(EXIT_USAGE, "if an operand is an object, both must be .npy files");
     transfer_init(&t, "POST", "/matrix_multiplication");
+    for (int i = HEADER_OPTION; i <= LABELS_OPTION; i++)
+        if (line_has(&cli->line, i))
+            query_put(&t.path, options[i].name, line_text(&cli->line, i, NULL));
+    query_text(&t.path);
     job_set_output(&t, product);
     return has_object ? submit_objects(cli, &t, job) : submit_files(cli, &t, job);
 }
@@ -105,7 +114,6 @@ static enum outcome run(struct cli *cli)
     o = submit(cli, file, &job);
     if (o)
         return o;
-    print_job_warning(job); /* before the wait, which may be long */
     o = finish(cli, text_of(job, "id"), file);
     json_decref(job);
     return o;
@@ -115,11 +123,13 @@ const struct verb verb_matmul = {
     .name = "matmul",
     .operands = "A B",
     .summary = "Multiply two matrices in NumPy files or tables",
-    .examples = "millrace matmul A.npy B.npy --out C.npy\n",
+    .examples = "millrace matmul A.npy B.npy --out C.npy\n"
+                "millrace matmul years.csv weights.csv --header 1,0 --out C.csv\n",
     .text =
         "Each is a .npy file, or a table as CSV, TSV or text with a row in each line. Both are sent as they lie; the\n"
         "product is waited for and written to the file of -o, which appears when it is whole. With --json the job's\n"
-        "record is printed. A, B and -o may each be s3://BUCKET/KEY, an object in the format .npy.\n",
+        "record is printed. A, B and -o may each be s3://BUCKET/KEY, an object in the format .npy.\n"
+        "A table whose first row or column looks like names is refused until --header or --labels says what it is.\n",
     .options = options,
     .operands_min = 2,
     .operands_max = 2,

@@ -296,7 +296,6 @@ static enum outcome run_one(struct cli *cli, const struct job_spec *spec)
     if (file)
         t.content_type = job_spec_type(line, file);
     o = job_submit(cli, &t, file ? file_bytes(file) : 0, &job);
-    print_job_warning(job);
     print_created(cli, job);
     return o;
 }

@@ -221,7 +221,7 @@ def _leave_retrying(fleet: Any, backoff_seconds: int, data: str) -> str:
 
 
 def _end_jobs(fleet: Any, callback: str) -> dict[str, str]:
-    """Completes a job whose result Redis then evicts, one whose callback is refused, and a product with a warning."""
+    """Completes a job whose result Redis then evicts, one whose callback is refused, and a product of tables."""
     worker, store = fleet.start_worker(), fleet.servers.store()
     evicted = _post(fleet, "/jobs/command", "evicted" * 20, command="upper")
     fleet.wait_end(evicted)
@@ -231,9 +231,9 @@ def _end_jobs(fleet: Any, callback: str) -> dict[str, str]:
     eventually(lambda: not fleet.call("POST", "/jobs/spin?seconds=0").ok and store.exists("work:evicted"), 200, every=1)
     store.config_set("maxmemory", limit)
     called = eventually(lambda: _post(fleet, "/jobs/spin", seconds=0, callback=callback), 30)
-    table = stored.call_as(fleet, "dora", "POST", "/matrix_multiplication",
+    table = stored.call_as(fleet, "dora", "POST", "/matrix_multiplication?labels=0",
                            files={"A": ("a.csv", "index,x\n3,0.5\n1,1.5\n"), "B": ("b.csv", "1\n2\n")}).json()["id"]
-    assert "warning" in fleet.wait_end(table)
+    fleet.wait_end(table)
     eventually(lambda: store.hget(f"job:{called}", "callback-tries"), 30)
     worker.stop()
     return {"evicted": evicted, "called": called, "table": table}

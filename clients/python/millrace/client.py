@@ -72,9 +72,7 @@ class Client:
         """
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
         answer = self.call("POST", f"/jobs/{quote(kind, safe='')}", data, headers=headers, **parameters)
-        job = Job(self, answer.json())
-        job._warn_of_table()
-        return job
+        return Job(self, answer.json())
 
     def submit_many(self, jobs: Iterable[Mapping[str, Any]], *, group: Group | None = None,
                     idempotency_key: str | None = None) -> list[Job]:

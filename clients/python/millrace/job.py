@@ -7,7 +7,6 @@ import os
 from typing import TYPE_CHECKING, Any
 
 from ._http.patience import Wait
-from ._warn import warn
 from .durations import Duration
 from .errors import JobCancelled, JobFailed, Refused, ResultInBucket
 
@@ -30,7 +29,6 @@ class Job:
         self._client = client
         self.id: str = record["id"]
         self.record = record
-        self._has_warned = False
 
     def __repr__(self) -> str:
         return f"<Job {self.id} {self.state}>"
@@ -78,17 +76,10 @@ class Job:
         self.record = self._client.call("GET", f"/jobs/{self.id}", **parameters).json()
         return self
 
-    def _warn_of_table(self) -> None:
-        """Gives the fleet's warning about an operand, once for this object."""
-        if self.record.get("kind") == "matrix" and "warning" in self.record and not self._has_warned:
-            self._has_warned = True
-            warn(f"job {self.id}: {self.record['warning']}")
-
     # -- the result: each method waits for it, and raises JobFailed, JobCancelled or ResultInBucket if there is none
 
     def result(self, timeout: Duration | None = None, *, headers: dict[str, str] | None = None) -> bytes:
         """Returns the result as bytes."""
-        self._warn_of_table()
         with Wait(f"job {self.id}", timeout) as wait:
             for seconds in wait.polls():
                 try:
@@ -115,7 +106,6 @@ class Job:
     def save(self, path: str | os.PathLike[str], timeout: Duration | None = None) -> None:
         """Streams the result to a file. A matrix product is saved as .npy, .csv or .tsv by extension, else as JSON."""
         self.wait(timeout)._raise_if_written()
-        self._warn_of_table()
         kinds = {".npy": NPY["Accept"], ".csv": "text/csv", ".tsv": "text/tab-separated-values"}
         accept = kinds.get(os.path.splitext(path)[1]) if self.record["kind"] == "matrix" else None
         with Wait(f"the result of job {self.id}"):

@@ -496,7 +496,7 @@ static double predict(const struct args *args, const struct input *in, struct bu
 }
 
 static const struct intake intakes[] = {
-    {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL, NULL},
+    {"multipart/form-data", multipart_begin, multipart_feed, multipart_end, multipart_abort, NULL, NULL, NULL},
     {0},
 };
 

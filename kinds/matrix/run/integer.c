@@ -7,6 +7,7 @@
  */
 #include "kinds/matrix/run/integer.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,6 +41,15 @@ typedef __int128 wide;
 DEFINE_MAGNITUDE(magnitude_i8, raw_i8, uint64_t)
 DEFINE_MAGNITUDE(magnitude_i4, raw_i4, uint32_t)
 
+static uint64_t magnitude_f8(const raw_f8 *numbers, size_t count)
+{
+    double most = 0;
+
+    for (size_t i = 0; i < count; i++)
+        most = fabs(numbers[i]) > most ? fabs(numbers[i]) : most;
+    return (uint64_t)most;
+}
+
 /* The largest absolute value. */
 static uint64_t magnitude(const struct view *m)
 {
@@ -47,8 +57,9 @@ static uint64_t magnitude(const struct view *m)
 
     for (uint64_t i = 0; i < lines; i++) {
         const char *line = (const char *)m->numbers + i * m->ld * dtype_bytes(m->dtype);
-        uint64_t    here =
-            m->dtype == DTYPE_I8 ? magnitude_i8((const raw_i8 *)line, len) : magnitude_i4((const raw_i4 *)line, len);
+        uint64_t    here = m->dtype == DTYPE_F8   ? magnitude_f8((const raw_f8 *)line, len)
+                           : m->dtype == DTYPE_I8 ? magnitude_i8((const raw_i8 *)line, len)
+                                                  : magnitude_i4((const raw_i4 *)line, len);
 
         most = here > most ? here : most;
     }
@@ -141,26 +152,10 @@ static enum err store(const struct tile *t, const struct region *region, uint64_
     return ERR_OK;
 }
 
-/* The same as float64; returns whether all of them are what the sums are. */
-static bool store_floats(const struct tile *t, const struct region *region, uint64_t row, uint64_t rows, uint64_t col,
-                         uint64_t cols, double *c)
-{
-    bool is_exact = true;
-
-    for (uint64_t i = 0; i < rows; i++)
-        for (uint64_t j = 0; j < cols; j++) {
-            double nearest = (double)t->sums[i][j];
-
-            c[(row + i) * region->cols + col + j] = nearest;
-            is_exact &= (wide)nearest == t->sums[i][j];
-        }
-    return is_exact;
-}
-
 static uint64_t rest(uint64_t all, uint64_t at, uint64_t most) { return all - at < most ? all - at : most; }
 
 enum err integer_multiply(const struct view *a, const struct view *b, const struct region *region, enum dtype dtype,
-                          void *c, bool *is_rounded, _Atomic double *progress, struct fault *why)
+                          void *c, _Atomic double *progress, struct fault *why)
 {
     struct tile *t = malloc(sizeof *t);
     enum err     e = t ? ERR_OK : fault_set(why, ERR_MEMORY, "no memory for the sums of a product of integers");
@@ -178,10 +173,7 @@ enum err integer_multiply(const struct view *a, const struct view *b, const stru
                 pack(b, at, depth, col, cols, t->b[0], WIDTH);
                 add_block(t, rows, depth, cols);
             }
-            if (dtype == DTYPE_F8)
-                *is_rounded |= !store_floats(t, region, row, rows, col, cols, c);
-            else
-                e = store(t, region, row, rows, col, cols, dtype, c, why);
+            e = store(t, region, row, rows, col, cols, dtype, c, why);
             atomic_store_explicit(progress,
                                   ((double)row * (double)region->cols + (double)rows * (double)col) /
                                       ((double)region->rows * (double)region->cols),

@@ -3,7 +3,7 @@
  *
  * Where no sum can leave the 53 bits of a float64, the matrix library computes them exactly as floats
  * (integer_fits_floats, then integer_narrow); the rest goes through integer_multiply, slow and wide enough for
- * any operands.
+ * any operands. An operand may also be float64 that hold integers below 2^63.
  */
 #ifndef MILLRACE_INTEGER_H
 #define MILLRACE_INTEGER_H
@@ -18,10 +18,9 @@ bool integer_fits_floats(const struct view *a, const struct view *b);
 enum err integer_narrow(const double *from, const struct region *region, enum dtype dtype, void *to,
                         struct fault *why) MUST_CHECK;
 
-/* C = A B with sums as wide as they get. c: room for the region as dtype. progress: 0 to 1. ERR_OVERFLOW, ERR_MEMORY.
- * With float64 (all three) the operands are whole numbers below 2^63 whose sums stay below 2^126: each number of C is
- * the one next to its sum, and *is_rounded says whether any is not the sum itself. */
+/* C = A B with sums as wide as they get. c: room for the region as dtype. progress: 0 to 1.
+ * ERR_OVERFLOW, ERR_MEMORY. */
 enum err integer_multiply(const struct view *a, const struct view *b, const struct region *region, enum dtype dtype,
-                          void *c, bool *is_rounded, _Atomic double *progress, struct fault *why) MUST_CHECK;
+                          void *c, _Atomic double *progress, struct fault *why) MUST_CHECK;
 
 #endif

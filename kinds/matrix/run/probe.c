@@ -205,6 +205,7 @@ void probe_floats(const struct view *m, const double *const v[SUMS], double *con
 
 DEFINE_WHOLE(i8, raw_i8)
 DEFINE_WHOLE(i4, raw_i4)
+DEFINE_WHOLE(f8, raw_f8)
 
 static void probe_integer_rows(const struct view *m, const uint64_t *const v[PROBES], uint64_t *const out[PROBES])
 {
@@ -214,6 +215,8 @@ static void probe_integer_rows(const struct view *m, const uint64_t *const v[PRO
 
         if (m->dtype == DTYPE_I8)
             row_i8((const raw_i8 *)row, m->cols, v[0], v[1], sums);
+        else if (m->dtype == DTYPE_F8)
+            row_f8((const raw_f8 *)row, m->cols, v[0], v[1], sums);
         else
             row_i4((const raw_i4 *)row, m->cols, v[0], v[1], sums);
         out[0][i] += sums[0];
@@ -223,7 +226,7 @@ static void probe_integer_rows(const struct view *m, const uint64_t *const v[PRO
 
 void probe_integers(const struct view *m, const uint64_t *const v[PROBES], uint64_t *const out[PROBES])
 {
-    assert(m->dtype == DTYPE_I8 || m->dtype == DTYPE_I4);
+    assert(m->dtype != DTYPE_F4);
     if (!m->is_fortran) {
         probe_integer_rows(m, v, out);
         return;
@@ -236,6 +239,8 @@ void probe_integers(const struct view *m, const uint64_t *const v[PROBES], uint6
 
             if (m->dtype == DTYPE_I8)
                 column_i8((const raw_i8 *)column, count, v[0][j], v[1][j], out[0] + at, out[1] + at);
+            else if (m->dtype == DTYPE_F8)
+                column_f8((const raw_f8 *)column, count, v[0][j], v[1][j], out[0] + at, out[1] + at);
             else
                 column_i4((const raw_i4 *)column, count, v[0][j], v[1][j], out[0] + at, out[1] + at);
         }

@@ -14,7 +14,7 @@
  * out[PROBES][i] sum_j |m[i][j]| v[PROBES][j], or the sum of squares where v[PROBES] is NULL. */
 void probe_floats(const struct view *m, const double *const v[PROBES + 1], double *const out[PROBES + 1]);
 
-/* Of integers, modulo 2^64: adds sum_j m[i][j] v[p][j] to out[p][i]. */
+/* Of integers, also those in float64, modulo 2^64: adds sum_j m[i][j] v[p][j] to out[p][i]. */
 void probe_integers(const struct view *m, const uint64_t *const v[PROBES], uint64_t *const out[PROBES]);
 
 #endif

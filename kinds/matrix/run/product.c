@@ -79,8 +79,7 @@ static void choose_way(struct work *w)
 {
     enum dtype c = w->product->dtype;
 
-    w->is_whole = c == DTYPE_I8 || c == DTYPE_I4;
-    w->is_wide = w->product->is_exact;
+    w->is_whole = dtype_is_integer(c);
     w->factor = w->is_whole ? DTYPE_F8 : c;
     if (w->is_whole) {
         struct view a = whole_view(w, 0), b = whole_view(w, 1);
@@ -144,7 +143,7 @@ static void take_block(struct work *w, uint64_t at, uint64_t block)
 
     for (int i = 0; i < 2 && !w->is_wide; i++)
         factor[i] = factor_view(w, i, at, block);
-    if (w->is_whole || w->is_wide) {
+    if (w->is_whole) {
         struct region part[2] = {part_of(w, 0, at, block), part_of(w, 1, at, block)};
         struct view   a = source_view(&w->source[0], &part[0]), b = source_view(&w->source[1], &part[1]);
 
@@ -174,7 +173,7 @@ static enum err settle(struct work *w)
     struct view     a = whole_view(w, 0), b = whole_view(w, 1);
 
     if (w->is_wide)
-        return integer_multiply(&a, &b, &p->region, p->dtype, p->c, &p->is_rounded, w->task->progress, &w->task->why);
+        return integer_multiply(&a, &b, &p->region, p->dtype, p->c, w->task->progress, &w->task->why);
     if (w->is_whole)
         return integer_narrow(w->sums, &p->region, p->dtype, p->c, &w->task->why);
     return ERR_OK;

@@ -17,8 +17,6 @@ struct product {
     enum dtype     dtype; /* of C */
     void          *c;     /* rows side by side: where result.h wants them, or in memory of its own */
     void          *owned; /* C while it has no other place; NULL */
-    bool           is_exact;   /* in: float64 that are whole numbers, to be summed up as such (integer.h) */
-    bool           is_rounded; /* out, of those: C has a sum that float64 does not hold */
 };
 
 /* Computes p->c, whose operands, region, k and dtype are set, and makes it the task's result; tells progress.

@@ -6,18 +6,13 @@
  */
 #include "kinds/matrix/spec/matrix.h"
 
-#include <math.h>
-#include <stdio.h>
-#include <string.h>
-
 #include "kinds/matrix/run/overflow.h"
 #include "kinds/matrix/run/product.h"
 #include "kinds/matrix/run/result.h"
 #include "kinds/matrix/run/verify.h"
 #include "kinds/task.h"
 
-#define TINY_PRODUCT 64         /* multiplications up to which a plain loop beats the call */
-#define EXACT_PRODUCT (1 << 26) /* up to which whole numbers are summed up as such: a tenth of a second */
+#define TINY_PRODUCT 64 /* multiplications up to which a plain loop beats the call */
 
 /* A small product of float64 that came in the body and goes out in the output. */
 static bool is_tiny(const struct product *p, const struct task *task)
@@ -81,22 +76,12 @@ static enum err compute(struct product *p, struct task *task)
     return is_tiny(p, task) ? compute_tiny(p, task) : product_compute(p, task);
 }
 
-/* Whole numbers whose sums may not fit into floats. A tile is like the others of its product: nobody puts together what
- * each of them found. */
-static bool is_worth_exact(const struct product *p, const struct task *task)
+/* Whoever sent text has not chosen a type, and needs to know how to choose another. */
+static void advise_floats(struct fault *why)
 {
-    const struct region *r = &p->region;
+    const struct fault cause = *why;
 
-    return p->operands[0].is_whole && p->operands[1].is_whole && isnan(task->args->real[MATRIX_TILE]) &&
-           (double)r->rows * (double)r->cols * (double)p->k <= EXACT_PRODUCT;
-}
-
-/* Says it in the record, beside what the check found. */
-static void tell_rounded(char verified[VERIFIED_BYTES])
-{
-    size_t end = strlen(verified) - 1; /* the brace */
-
-    snprintf(verified + end, VERIFIED_BYTES - end, ",\"rounded\":true}");
+    fault_set(why, cause.err, "%s; write any number with a decimal point (1.0) to get rounded floats", cause.detail);
 }
 
 enum err matrix_run(struct task *task)
@@ -106,13 +91,11 @@ enum err matrix_run(struct task *task)
     enum err       e = operands_read(task->args, &in, p.operands, &task->why);
 
     if (!e) {
-        p.dtype = dtype_promote(p.operands[0].dtype, p.operands[1].dtype);
-        p.is_exact = is_worth_exact(&p, task);
-        p.is_rounded = p.operands[0].is_rounded || p.operands[1].is_rounded || (p.operands[0].is_whole && !p.is_exact);
+        p.dtype = operands_dtype(p.operands);
         e = compute(&p, task);
     }
-    if (!e && p.is_rounded)
-        tell_rounded(task->verified);
+    if (e == ERR_OVERFLOW && p.dtype == DTYPE_I8 && (p.operands[0].is_integer || p.operands[1].is_integer))
+        advise_floats(&task->why);
     product_close(&p);
     if (!e)
         atomic_store_explicit(task->progress, 1.0, memory_order_relaxed);

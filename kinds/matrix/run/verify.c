@@ -21,8 +21,6 @@
 #define ROUNDOFF_F4 (FLT_EPSILON / 2)
 #define DEVIATIONS 10 /* Hoeffding */
 
-static bool is_whole(enum dtype t) { return t == DTYPE_I8 || t == DTYPE_I4; }
-
 /* splitmix64: well mixed words from one seed. */
 static uint64_t next_word(uint64_t *state)
 {
@@ -45,7 +43,7 @@ static void draw(struct verify *v)
     for (uint64_t j = 0; j < v->region.cols; j++) {
         uint64_t word = next_word(&seed);
 
-        if (is_whole(v->dtype)) {
+        if (dtype_is_integer(v->dtype)) {
             ((uint64_t *)v->r[0])[j] = word | 1; /* whatever is not 0 times something odd is not 0 */
             ((uint64_t *)v->r[1])[j] = next_word(&seed);
         } else {
@@ -136,7 +134,7 @@ static void pass_rows(void *ctx, int part, int parts)
         if (p->is_new)
             memset(sums[i], 0, rows.count * sizeof(double));
     }
-    if (is_whole(v->dtype)) {
+    if (dtype_is_integer(v->dtype)) {
         probe_integers(&some, (const uint64_t *[]){p->factors[0], p->factors[1]}, (uint64_t *[]){sums[0], sums[1]});
         return;
     }
@@ -221,8 +219,8 @@ enum err verify_rows(const struct verify *v, const void *numbers, uint64_t row, 
     for (uint64_t done = 0; done < rows && !e; done += HEIGHT) {
         uint64_t some = rows - done < HEIGHT ? rows - done : HEIGHT;
 
-        e = is_whole(v->dtype) ? compare_integers(v, at + done * line, row + done, some, why)
-                               : compare_floats(v, at + done * line, row + done, some, verdict, why);
+        e = dtype_is_integer(v->dtype) ? compare_integers(v, at + done * line, row + done, some, why)
+                                       : compare_floats(v, at + done * line, row + done, some, verdict, why);
     }
     return e;
 }

@@ -3,7 +3,6 @@
 #include "kinds/matrix/spec/cell.h"
 
 #include <string.h>
-#include <strings.h>
 
 #include "common/numtext.h"
 #include "kinds/matrix/spec/notation.h"
@@ -33,8 +32,13 @@ const char *cell_end(const char *p, const char *end, char separator)
 static const char *const blanks[] = {" ", "\t", "\xc2\xa0", "\xe2\x80\xaf", "\xa0"};
 #define BLANK_COUNT (sizeof blanks / sizeof *blanks)
 
+/* True for nearly every byte of a table, and much faster than the list above. */
+static bool is_visible_ascii(char c) { return c > ' ' && c <= '~'; }
+
 static size_t blank_at(const char *p, const char *end)
 {
+    if (p == end || is_visible_ascii(*p))
+        return 0;
     for (size_t i = 0; i < BLANK_COUNT; i++) {
         size_t len = strlen(blanks[i]);
 
@@ -46,6 +50,8 @@ static size_t blank_at(const char *p, const char *end)
 
 static size_t blank_before(const char *p, const char *end)
 {
+    if (p == end || is_visible_ascii(end[-1]))
+        return 0;
     for (size_t i = 0; i < BLANK_COUNT; i++) {
         size_t len = strlen(blanks[i]);
 
@@ -81,9 +87,28 @@ static bool is_missing(const char *p, const char *end)
                                         "+inf", "infinity", "#n/a", "-",    "?",    "."};
 
     for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        if ((size_t)(end - p) == strlen(words[i]) && !strncasecmp(p, words[i], (size_t)(end - p)))
+        if (cell_is_word(p, end, words[i]))
             return true;
     return end - p > 2 && *p == '#' && (end[-1] == '!' || end[-1] == '?'); /* #DIV/0! and similar */
+}
+
+/* Returns what follows the sign at p, if there is one. Word processors and web pages have their own minus. */
+static const char *skip_sign(const char *p, const char *end)
+{
+    if (end - p >= 3 && !memcmp(p, "\u2212", 3))
+        return p + 3;
+    return p + (p < end && (*p == '-' || *p == '+'));
+}
+
+/* Copies the sign at *p if it is a minus, and moves *p past any sign. Returns the end of the copy. */
+static char *copy_sign(const char **p, const char *end, char *out)
+{
+    const char *sign = *p;
+
+    *p = skip_sign(sign, end);
+    if (*p > sign && *sign != '+')
+        *out++ = '-';
+    return out;
 }
 
 static enum cell classify_non_number(const char *p, const char *end)
@@ -92,8 +117,7 @@ static enum cell classify_non_number(const char *p, const char *end)
 
     if (is_missing(p, end))
         return CELL_MISSING;
-    p += *p == '-' || *p == '+';
-    for (; p < end; p++) {
+    for (p = skip_sign(p, end); p < end; p++) {
         has_digit |= is_digit(*p);
         if (!is_digit(*p) && *p != '.' && *p != ',' && *p != '\'' && !blank_at(p, end))
             return CELL_WORD;
@@ -105,13 +129,10 @@ static enum cell classify_non_number(const char *p, const char *end)
  * text is not a number. "5." is a number; "5," is not, because that comma is a separator. */
 static char *copy_number(const char *p, const char *end, char *out, const char **mark)
 {
-    const char *from = p;
+    const char *from;
 
     *mark = NULL;
-    if (p < end && (*p == '-' || *p == '+'))
-        p++;
-    if (*from == '-')
-        *out++ = '-';
+    out = copy_sign(&p, end, out);
     from = p;
     p = skip_digits(p, end);
     if (p < end && (*p == '.' || *p == ',')) {
@@ -125,15 +146,14 @@ static char *copy_number(const char *p, const char *end, char *out, const char *
         out[*mark - from] = '.';
     out += p - from;
     if (p < end && (*p == 'e' || *p == 'E')) {
-        const char *exponent = p++, *digits;
-
-        p += p < end && (*p == '-' || *p == '+');
-        digits = p;
+        *out++ = *p++;
+        out = copy_sign(&p, end, out);
+        from = p;
         p = skip_digits(p, end);
-        if (p == digits)
+        if (p == from)
             return NULL;
-        memcpy(out, exponent, (size_t)(p - exponent));
-        out += p - exponent;
+        memcpy(out, from, (size_t)(p - from));
+        out += p - from;
     }
     return p == end ? out : NULL;
 }
@@ -141,7 +161,7 @@ static char *copy_number(const char *p, const char *end, char *out, const char *
 /* True if the mark could be a thousands separator, as in 1,234 but not in 0,5. */
 static bool may_be_group(const char *p, const char *mark, const char *end)
 {
-    p += *p == '-' || *p == '+';
+    p = skip_sign(p, end);
     return mark > p && mark - p <= 3 && *p != '0' && end - mark == 4 && skip_digits(mark + 1, end) == end;
 }
 
@@ -167,7 +187,8 @@ enum cell cell_read(const char *p, const char *end, struct dialect *d, char scra
         return CELL_BEYOND;
     if (mark) {
         d->decimal = *mark;
-        d->is_decimal_sure |= *mark == '.' || d->separator == ';' || !may_be_group(p, mark, end);
+        /* Between semicolons it is the point that may separate thousands, and elsewhere the comma. */
+        d->is_decimal_sure |= (*mark == ',') == (d->separator == ';') || !may_be_group(p, mark, end);
     }
     *text_end = stop;
     return CELL_NUMBER;

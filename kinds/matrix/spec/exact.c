@@ -4,53 +4,42 @@
 
 #include <math.h>
 #include <stdio.h>
-#include <string.h>
+
+#include "common/str.h"
 
 #define FLOAT_EXACT 0x1p53
-#define WHOLE_DIGITS 320 /* of the largest float64, and a NUL */
 
-/* Adding 2^52 rounds a smaller number to an integer, so only an integer is unchanged after subtracting it again. */
-static bool is_whole(double magnitude) { return magnitude >= 0x1p52 || magnitude + 0x1p52 - 0x1p52 == magnitude; }
-
-bool exact_add(struct exact *x, const double *numbers, size_t count)
+bool exact_add(struct exact *x, const char *text, const char *end, const double *numbers, size_t count)
 {
-    double max = 0;
+    unsigned char has_float = 0;
+    double        max = 0;
 
-    for (size_t i = 0; i < count; i++) {
-        double magnitude = fabs(numbers[i]);
-
-        max = magnitude > max ? magnitude : max;
-    }
-    for (size_t i = 0; i < count && x->is_whole; i++)
-        x->is_whole = is_whole(fabs(numbers[i]));
+    if (!x->is_integer)
+        return false;
+    for (; text < end; text++)
+        has_float |= (*text == '.') | (*text == 'e') | (*text == 'E');
+    for (size_t i = 0; i < count; i++)
+        max = fabs(numbers[i]) > max ? fabs(numbers[i]) : max;
+    x->is_integer = !has_float;
     x->max = max > x->max ? max : x->max;
-    return max >= FLOAT_EXACT && !x->is_rounded;
+    return x->is_integer && max >= FLOAT_EXACT && !*x->lost;
 }
 
 void exact_read(struct exact *x, const char *text, const char *end, double value)
 {
-    char   digits[WHOLE_DIGITS];
-    size_t len;
+    const char *first = text;
+    char        digits[24];
 
-    if (fabs(value) < FLOAT_EXACT)
+    if (fabs(value) < FLOAT_EXACT || *x->lost)
         return;
-    while (text < end && (*text == '-' || *text == '+' || *text == '0'))
-        text++;
-    for (const char *p = text; p < end; p++)
-        if (*p < '0' || *p > '9') { /* written as a float, so rounding is expected */
-            x->is_whole = false;
-            return;
-        }
-    len = (size_t)snprintf(digits, sizeof digits, "%.0f", fabs(value));
-    if (len != (size_t)(end - text) || memcmp(digits, text, len) != 0)
-        x->is_rounded = true;
+    while (*first == '-' || *first == '0')
+        first++;
+    (void)snprintf(digits, sizeof digits, "%.0f", fmin(fabs(value), 0x1p63));
+    if (fabs(value) >= 0x1p63 || !span_is(first, (size_t)(end - first), digits))
+        (void)snprintf(x->lost, sizeof x->lost, "%.*s", (int)(end - text), text);
 }
 
-enum exactness exact_product(const struct exact *a, const struct exact *b, uint64_t k)
+bool exact_fits_floats(const struct exact *a, const struct exact *b, uint64_t k)
 {
-    double bound = a->max * b->max * (double)k;
-
-    if (!a->is_whole || !b->is_whole || bound < FLOAT_EXACT)
-        return EXACT_IN_FLOATS;
-    return a->max < 0x1p63 && b->max < 0x1p63 && bound < 0x1p126 ? EXACT_IN_INTEGERS : EXACT_UNKNOWN;
+    return a->is_integer && b->is_integer && a->max * b->max * (double)k < FLOAT_EXACT;
 }

@@ -28,7 +28,6 @@ void gather_fini(struct gather *g)
         buf_free(&g->parts[i].header);
         free(g->parts[i].object);
     }
-    buf_free(&g->warning);
 }
 
 uint64_t gather_side_max(const struct gather *g)
@@ -117,7 +116,7 @@ void gather_open(struct gather *g, int i)
 {
     g->parts[i].is_given = true;
     g->parts[i].o = (struct operand){.at = OPERAND_BODY, .dtype = DTYPE_F8};
-    g->parts[i].exact = (struct exact){.is_whole = true};
+    g->parts[i].exact = (struct exact){.is_integer = true};
 }
 
 /* More memory, within what inline_max leaves. */
@@ -285,9 +284,8 @@ static enum err set_sides(const struct gather *g, struct args *args, struct faul
 
     if (has_a && has_b && a->cols != b->rows)
         return fault_set(why, ERR_SHAPE,
-                         "A is %llu x %llu and B is %llu x %llu: A must have as many columns as B rows%s%.*s",
-                         (ull)a->rows, (ull)a->cols, (ull)b->rows, (ull)b->cols, g->warning.len ? "; " : "",
-                         g->warning.len ? (int)g->warning.len - 1 : 0, g->warning.len ? g->warning.data : "");
+                         "A is %llu x %llu and B is %llu x %llu: A must have as many columns as B rows",
+                         (ull)a->rows, (ull)a->cols, (ull)b->rows, (ull)b->cols);
     if (has_a)
         e = set_side(args, MATRIX_M, a->rows, why);
     if (!e && (has_a || has_b))
@@ -311,15 +309,31 @@ static void name_objects(struct gather *g, struct taken *out)
     }
 }
 
-/* What the executor has to know so that whole numbers are not altered in silence. */
-static void mark_whole(struct gather *g)
+/* The type of an object is known only when it is bound. */
+static bool may_be_integers(const struct gathered *p)
 {
-    struct gathered *a = &g->parts[0], *b = &g->parts[1];
-    enum exactness   product = exact_product(&a->exact, &b->exact, a->o.cols);
+    return p->exact.is_integer || dtype_is_integer(p->o.dtype) || p->object;
+}
 
-    a->o.is_rounded = a->exact.is_rounded || product == EXACT_UNKNOWN;
-    b->o.is_rounded = b->exact.is_rounded;
-    a->o.is_whole = b->o.is_whole = product == EXACT_IN_INTEGERS;
+/* Integers in text count as int64 unless their product is known to be exact in float64. They may be in a blob by now,
+ * so they keep their bytes. */
+static enum err mark_integers(struct gather *g, struct fault *why)
+{
+    const struct gathered *a = &g->parts[0], *b = &g->parts[1];
+
+    if (!may_be_integers(a) || !may_be_integers(b) || exact_fits_floats(&a->exact, &b->exact, a->o.cols))
+        return ERR_OK;
+    for (int i = 0; i < OPERANDS; i++) {
+        struct gathered *p = &g->parts[i];
+
+        if (*p->exact.lost)
+            return fault_set(why, ERR_BODY,
+                             "%c has the integer %s, which is too large to be read exactly from text; send it as int64 "
+                             "in a .npy file, or write any number with a decimal point (1.0) to get rounded floats",
+                             letter(i), p->exact.lost);
+        p->o.is_integer = p->exact.is_integer;
+    }
+    return ERR_OK;
 }
 
 /* Whether the operands are what a body without refs is. */
@@ -328,7 +342,7 @@ static bool is_plain(const struct gather *g)
     for (int i = 0; i < OPERANDS; i++) {
         const struct operand *o = &g->parts[i].o;
 
-        if (o->at != OPERAND_BODY || o->dtype != DTYPE_F8 || o->is_fortran || o->is_rounded || o->is_whole)
+        if (o->at != OPERAND_BODY || o->dtype != DTYPE_F8 || o->is_fortran || o->is_integer)
             return false;
     }
     return true;
@@ -383,16 +397,13 @@ enum err gather_finish(struct gather *g, struct args *args, struct taken *out, s
             e = look_into(g, i, why);
     if (!e)
         e = set_sides(g, args, why);
+    if (!e)
+        e = mark_integers(g, why);
     if (e)
         return e;
     name_objects(g, out);
-    mark_whole(g);
     make_body(g, &out->body);
     if (!is_plain(g))
         make_refs(g, &out->refs);
-    if (g->warning.len) {
-        g->warning.len--; /* the last blank */
-        out->warning = buf_detach(&g->warning);
-    }
     return ERR_OK;
 }

@@ -15,6 +15,7 @@
  * Operands have the numbers 0 (A) and 1 (B). The faults name them. Limits of 0 are none.
  *   ERR_TOO_LARGE  sides beyond the limit; more numbers than inline_max where there are no blobs
  *   ERR_SHAPE      shapes that do not chain
+ *   ERR_BODY       in a product of integers, one that float64 has rounded
  *   ERR_NO_BLOB    a blob that is not there
  */
 #ifndef MILLRACE_GATHER_H
@@ -52,7 +53,6 @@ struct gather {
     struct blobs_face face; /* create is NULL where there are no blobs */
     bool              is_spilled;
     struct gathered   parts[OPERANDS];
-    struct buf        warning; /* how an operand may have been misread: sentences, each followed by a blank */
 };
 
 /* blobs may be NULL: there are none. Both are copied. */
@@ -91,7 +91,7 @@ uint64_t gather_side_max(const struct gather *g);
 void gather_each_blob(const struct gather *g, void (*fn)(void *ctx, const char *name, size_t len), void *ctx);
 
 /* Both operands are given and closed: looks into the blobs that were named, sets the sides in args (those that are
- * there must agree: ERR_PARAM), and hands out body, refs and warning. */
+ * there must agree: ERR_PARAM), and hands out body and refs. */
 enum err gather_finish(struct gather *g, struct args *args, struct taken *out, struct fault *why) MUST_CHECK;
 
 #endif

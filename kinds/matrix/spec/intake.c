@@ -2,8 +2,8 @@
 /* intake.c - the ways in which two operands come as one body.
  *
  * JSON:  the whole document goes to the reader, whatever the encoding (encoding.h).
- * Form:  the parts A and B, each a NumPy file (npy_stream.h) or archive (npz.h), a table (table.h), or the text of an
- *        object (origin.h). Which of them its first bytes tell.
+ * Form:  the parts A and B, each a NumPy file (npy_stream.h) or archive (npz.h), a table (table.h), rows in JSON
+ *        (reader.h), or the text of an object (origin.h). Which of them its first bytes tell.
  */
 #include "kinds/matrix/spec/intake.h"
 
@@ -83,8 +83,8 @@ static enum err json_end(void *ctx, struct args *args, struct taken *out, struct
 
 /* ---- a form --------------------------------------------------------------- */
 
-/* From PART_TEXT on it is text: of which kind is known when its first character is. */
-enum part_state { PART_NONE, PART_START, PART_NPY, PART_ARCHIVE, PART_TEXT, PART_OBJECT, PART_TABLE };
+/* From PART_TEXT on it is text: of which kind is known when its first characters are. */
+enum part_state { PART_NONE, PART_START, PART_NPY, PART_ARCHIVE, PART_TEXT, PART_OBJECT, PART_ROWS, PART_TABLE };
 
 struct form_intake {
     struct gather     gather;
@@ -96,6 +96,11 @@ struct form_intake {
     struct encoding   encoding; /* of a text */
     struct table      table;    /* PART_TABLE */
     uint64_t          total;    /* bytes of all parts */
+
+    struct matrix_reader *rows;        /* PART_ROWS; owned */
+    bool                  has_bracket; /* PART_TEXT: start has a '[' among its white space */
+    struct margins        margins;
+    bool                  is_table[OPERANDS];
 };
 
 static void *form_begin(const struct limits *limits, const struct blobs_face *blobs)
@@ -103,7 +108,13 @@ static void *form_begin(const struct limits *limits, const struct blobs_face *bl
     struct form_intake *f = xcalloc(1, sizeof(*f));
 
     gather_init(&f->gather, limits, blobs);
+    f->margins = margins_default();
     return f;
+}
+
+static enum err form_take_params(void *ctx, struct args *args, struct fault *why)
+{
+    return margins_take(&((struct form_intake *)ctx)->margins, args, why);
 }
 
 static void forget_part(struct form_intake *f)
@@ -111,6 +122,9 @@ static void forget_part(struct form_intake *f)
     npy_stream_free(&f->binary);
     npz_free(f->archive);
     table_free(&f->table);
+    matrix_reader_free(f->rows);
+    f->rows = NULL;
+    f->has_bracket = false;
     f->binary = (struct npy_stream){0};
     f->archive = NULL;
     f->table = (struct table){0};
@@ -146,20 +160,59 @@ static void read_object(struct form_intake *f, const char *text, size_t len)
     buf_append(&f->start, text, len < room ? len : room);
 }
 
+static enum err read_known_text(struct form_intake *f, const char *text, size_t len, struct fault *why)
+{
+    if (f->state == PART_TABLE)
+        return table_feed(&f->table, text, len, why);
+    if (f->state == PART_ROWS)
+        return matrix_reader_feed(f->rows, text, len, why);
+    read_object(f, text, len);
+    return ERR_OK;
+}
+
+/* Begins a text of this kind with what is in f->start. An object stays there. */
+static enum err open_text(struct form_intake *f, enum part_state kind, struct fault *why)
+{
+    f->state = kind;
+    if (kind == PART_OBJECT)
+        return ERR_OK;
+    if (kind == PART_ROWS) {
+        f->rows = matrix_reader_new_rows(&f->gather, f->current);
+    } else {
+        f->is_table[f->current] = true;
+        if (f->is_table[!f->current] && margins_check_pair(&f->margins, why))
+            return why->err;
+        table_begin(&f->table, &f->gather, f->current, &f->margins);
+    }
+    return read_known_text(f, f->start.data, f->start.len, why);
+}
+
+/* What a text is whose start ends with c; PART_TEXT: not known yet. One bracket may begin a table: [m],[kg] */
+static enum part_state kind_of_text(struct form_intake *f, char c)
+{
+    if (c == '{' && !f->has_bracket)
+        return PART_OBJECT;
+    if (c == '[' && f->has_bracket)
+        return PART_ROWS;
+    f->has_bracket |= c == '[';
+    return c && strchr("[ \t\r\n", c) && f->start.len < ORIGIN_MAX ? PART_TEXT : PART_TABLE;
+}
+
 /* Text of the part, whatever its encoding was. */
 static enum err read_text(void *ctx, const char *text, size_t len, struct fault *why)
 {
     struct form_intake *f = ctx;
+    enum err            e = ERR_OK;
 
-    if (f->state == PART_TEXT) {
-        f->state = *text == '{' ? PART_OBJECT : PART_TABLE;
-        if (f->state == PART_TABLE)
-            table_begin(&f->table, &f->gather, f->current);
+    for (; f->state == PART_TEXT && len; text++, len--) {
+        enum part_state kind;
+
+        buf_append(&f->start, text, 1);
+        kind = kind_of_text(f, *text);
+        if (kind != PART_TEXT)
+            e = open_text(f, kind, why);
     }
-    if (f->state == PART_TABLE)
-        return table_feed(&f->table, text, len, why);
-    read_object(f, text, len);
-    return ERR_OK;
+    return e || !len ? e : read_known_text(f, text, len, why);
 }
 
 /* What comes out of an archive counts towards the limit of the form. */
@@ -221,10 +274,12 @@ static enum err close_text(struct form_intake *f, struct fault *why)
 {
     enum err e = encoding_end(&f->encoding, read_text, f, why);
 
+    if (!e && f->state == PART_TEXT)
+        e = f->start.len ? open_text(f, PART_TABLE, why) : fault_set(why, ERR_BODY, "it is empty");
     if (e)
         return e;
-    if (f->state == PART_TEXT)
-        return fault_set(why, ERR_BODY, "it is empty");
+    if (f->state == PART_ROWS)
+        return matrix_reader_finish(f->rows, why);
     return f->state == PART_OBJECT ? origin_read(&f->start, 0, &f->gather, f->current, why) : table_end(&f->table, why);
 }
 
@@ -302,6 +357,8 @@ static enum err form_end(void *ctx, struct args *args, struct taken *out, struct
         if (!f->gather.parts[i].is_given)
             e = fault_set(why, ERR_BODY, "the form has no part %c", 'A' + i);
     if (!e)
+        e = margins_check_used(&f->margins, f->is_table, why);
+    if (!e)
         e = gather_finish(&f->gather, args, out, why);
     form_abort(f);
     return e;
@@ -324,13 +381,14 @@ static const struct schema json_schemas[] = {
 };
 
 static const struct schema form_schemas[] = {
-    {"OperandFiles", "Two matrices, one file each: .npy, .npz or a table.",
+    {"OperandFiles", "Two matrices, one file each: .npy, .npz, a table or JSON.",
      (const struct schema_field[]){{"A?", "file", ""}, {"B?", "file", "Omit it if A is an .npz with both."}, {0}}},
     {0},
 };
 
 const struct intake matrix_intakes[] = {
-    {"application/json", json_begin, json_feed, json_end, json_abort, json_schemas, json_each_blob},
-    {"multipart/form-data", form_begin, form_feed, form_end, form_abort, form_schemas, form_each_blob},
+    {"application/json", json_begin, json_feed, json_end, json_abort, json_schemas, json_each_blob, NULL},
+    {"multipart/form-data", form_begin, form_feed, form_end, form_abort, form_schemas, form_each_blob,
+     form_take_params},
     {0},
 };

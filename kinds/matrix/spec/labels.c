@@ -1,13 +1,12 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* labels.c - names differ from the data beside them in their quotes, their digits, their size or their order. Each rule
- * asks for as much of that as ordinary matrices rarely have: test_table_warnings.py measures both kinds of mistake.
+ * asks for as much of that as ordinary matrices rarely have: test_table_doubts.py measures both kinds of mistake.
  * A column needs more evidence than a row, because the columns of ordinary data differ from each other. */
 #include "kinds/matrix/spec/labels.h"
 
 #include <math.h>
 
 #define NAME_PLACES_MAX 4 /* as in 0.125 */
-#define SHOWN 3           /* numbers that a warning quotes */
 
 /* The first row or column, which may hold names, and the rows or columns that follow it. */
 struct split {
@@ -31,12 +30,6 @@ static void split_sample(const struct sample *s, series_fn *along, series_fn *ac
 /* ---- the first series against the rest ---- */
 
 static bool is_ordered(const struct series *s) { return series_is_sorted(s) && series_is_distinct(s); }
-
-/* No program writes 0.0 before 1, so the author has said that this is data. */
-static bool is_marked_as_data(const struct series *s)
-{
-    return s->count > 1 && s->at[0].places && s->at[0].value == floor(s->at[0].value) && !s->at[1].places;
-}
 
 static bool is_quoted_alone(const struct split *s)
 {
@@ -176,8 +169,6 @@ static bool has_other_places(const struct split *s)
         is_rest_whole &= !series_places(&s->rest[i]);
     if (s->rest_count == 1)
         return is_ordered(first) && finer_share(s) == 1 && (first->count > 3 || is_far_above(s) || is_round(first, 5));
-    if (series_counts_from(first, 0) && s->rest_count > 2 && finer_share(s) >= 0.3) /* some columns may be integers */
-        return true;
     if (is_ordered(first))
         return finer_share(s) >= 0.75 || (is_rest_whole && series_places(first));
     return series_is_distinct(first) && !series_places(first) && finer_share(s) == 1;
@@ -206,24 +197,24 @@ static bool has_order_alone(const struct split *s)
         return false;
     if (s->rest_count > 1 && (counts_above_larger(s) || (is_round(first, unit) && !is_round(&s->rest[0], 5))))
         return true;
-    if (series_counts_from(first, 0))
-        return first->count > 3;
     return first->count > 7 || (series_is_even(first) && first->count > (series_counts_from(first, 1) ? 5 : 4));
 }
 
-static bool has_column_names(const struct labels *l, char operand)
+bool labels_has_column_names(const struct labels *l, int operand)
 {
     struct split s;
 
     split_sample(l->sample, sample_row, sample_column, &s);
-    if (!s.rest_count || is_marked_as_data(&s.first))
+    if (!s.rest_count)
         return false;
     if (is_quoted_alone(&s) || has_years(&s) || has_dates(&s))
         return true; /* also below other names: a pivot table has two rows of them */
     if (l->names != NAMES_NONE && l->names != NAMES_OR_TITLE)
         return false;
+    if (l->has_corner || (s.first.count > 2 && series_counts_from(&s.first, 0))) /* as pandas writes them */
+        return true;
     if (s.first.count < 3) /* B has as many rows as A has columns, which outweighs such evidence */
-        return operand == 'A' && names_narrow_table(&s);
+        return !operand && names_narrow_table(&s);
     return has_other_places(&s) || has_other_size(&s) || has_order_alone(&s);
 }
 
@@ -266,12 +257,12 @@ static bool is_unnamed_index(const struct split *s)
     return series_is_distinct(&s->first) && (s->rest_count > 1 || s->first.count > 4);
 }
 
-static bool has_row_names(const struct labels *l)
+bool labels_has_row_names(const struct labels *l)
 {
     struct split s;
 
     split_sample(l->sample, sample_column, sample_row, &s);
-    if (!s.rest_count || is_marked_as_data(&s.first))
+    if (!s.rest_count)
         return false;
     if (l->names == NAMES_BUT_FIRST || is_quoted_alone(&s) || has_dates(&s))
         return true;
@@ -280,29 +271,4 @@ static bool has_row_names(const struct labels *l)
     if (l->names == NAMES_OF_INDEX || (l->names == NAMES_OR_TITLE && is_unnamed_index(&s)))
         return true;
     return (s.first.count > 2 && has_years(&s)) || is_bare_index(&s, l->rows);
-}
-
-/* ---- the warning ---- */
-
-static void put_start(struct series s, struct buf *out)
-{
-    for (int i = 0; i < s.count && i < SHOWN; i++)
-        buf_printf(out, "%s%.15g", i ? ", " : "", s.at[i].value);
-    buf_text(out, s.count > SHOWN ? ", ..." : "");
-}
-
-void labels_warn(const struct labels *l, char operand, struct buf *out)
-{
-    if (has_column_names(l, operand)) {
-        buf_printf(out, "part %c: row %llu (", operand, (unsigned long long)l->first_line);
-        put_start(sample_row(l->sample, 0), out);
-        buf_text(out, ") was read as the first row of the matrix, but looks like column names; if so, delete it or "
-                      "begin it with '# ' (pandas: header=False; R: col.names=FALSE). ");
-    }
-    if (has_row_names(l)) {
-        buf_printf(out, "part %c: column 1 (", operand);
-        put_start(sample_column(l->sample, 0), out);
-        buf_text(out, ") was read as the first column of the matrix, but looks like row names; if so, write the table "
-                      "without it (pandas: index=False; R: row.names=FALSE). ");
-    }
 }

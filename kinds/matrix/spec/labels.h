@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* labels.h - warns if the first row or column of a table, which is read as numbers, seems to hold names. Pure.
+/* labels.h - detects whether the first row or column of a table, which was read as numbers, seems to hold names. Pure.
  * docs/reference/formats.md lists the rules. */
 #ifndef MILLRACE_MATRIX_LABELS_H
 #define MILLRACE_MATRIX_LABELS_H
 
 #include <stdint.h>
 
-#include "common/buf.h"
 #include "kinds/matrix/spec/sample.h"
 
 /* What the lines above the numbers say about the columns. */
@@ -23,10 +22,11 @@ struct labels {
     const struct sample *sample;
     enum names           names;
     uint64_t             rows;       /* of the whole table */
-    uint64_t             first_line; /* of the numbers in the text, counted from 1 */
+    bool                 has_corner; /* the first row's skipped label is empty, or a word above a number */
 };
 
-/* Appends a sentence and a blank for the first row, the first column, both or neither. operand: 'A' or 'B'. */
-void labels_warn(const struct labels *l, char operand, struct buf *out);
+/* operand: 0 for A, 1 for B. */
+bool labels_has_column_names(const struct labels *l, int operand);
+bool labels_has_row_names(const struct labels *l);
 
 #endif

@@ -33,7 +33,7 @@ static enum err push(struct matrix_reader *r, double value, const char *text, co
         if (e)
             return e;
     }
-    if (exact_add(exact, &value, 1))
+    if (exact_add(exact, text, end, &value, 1))
         exact_read(exact, text, end, value);
     memcpy(numbers->data + numbers->len, &value, sizeof(value));
     numbers->len += sizeof(value);
@@ -117,7 +117,7 @@ enum err number_resume(struct matrix_reader *r, const char **at, const char *end
 /* Looks at the text of numbers that read_list took: each has a comma behind it, and maybe a blank. */
 static void look_again(struct exact *exact, const char *text, const char *end, const double *values, size_t count)
 {
-    for (size_t i = 0; i < count && !exact->is_rounded; i++) {
+    for (size_t i = 0; i < count; i++) {
         const char *comma = memchr(text, ',', (size_t)(end - text));
 
         exact_read(exact, text, comma, values[i]);
@@ -142,7 +142,7 @@ static void read_list(struct matrix_reader *r, const char **at, const char *end)
     *at = numtext_scan_list(text, end, values, room, &count);
     if (!count)
         return;
-    if (exact_add(exact, values, count))
+    if (exact_add(exact, text, *at, values, count))
         look_again(exact, text, *at, values, count);
     numbers->len += count * sizeof(double);
     r->row_len += count;

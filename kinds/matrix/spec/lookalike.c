@@ -61,7 +61,8 @@ static enum character next_character(const char **p, const char *end)
 static size_t match_prefix(const char *p, const char *end, const char *const *words, size_t count)
 {
     for (size_t i = 0; i < count; i++)
-        if ((size_t)(end - p) >= strlen(words[i]) && !strncasecmp(p, words[i], strlen(words[i])))
+        if (p < end && (*p | 0x20) == (*words[i] | 0x20) && (size_t)(end - p) >= strlen(words[i]) &&
+            !strncasecmp(p, words[i], strlen(words[i])))
             return strlen(words[i]);
     return 0;
 }
@@ -156,7 +157,7 @@ static bool is_one_of(const char *p, const char *end, const char *const *words, 
 {
     cell_trim(&p, &end);
     for (size_t i = 0; i < count; i++)
-        if ((size_t)(end - p) == strlen(words[i]) && !strncasecmp(p, words[i], (size_t)(end - p)))
+        if (cell_is_word(p, end, words[i]))
             return true;
     return false;
 }

@@ -9,12 +9,10 @@
  *    "B":{"at":"blob","blob":0,"offset":128,"dtype":"f4","order":"F"}}    or {"at":"random","seed":7}
  *
  * offset: bytes in front of the first number, within the body or the blob. order: C row by row, F column by
- * column. Float64 that came as text may also have "rounded":true, a whole number that float64 does not hold was written
- * there, or in both operands "whole":true: all numbers are whole, and sums of their products may be beyond 2^53. Then
- * the check of the product says so too ("rounded":true) if C is not exact. Random operands are float64: the cell (row,
- * col) of an operand with so many cols is x = Philox4x32-10(key = seed, counter = row * cols + col), u = x[0] | x[1] <<
- * 32, (u >> 11) * 2^-53 (key words: low, high half of seed; counter words: low, high half, 0, 0). J. Salmon et al.,
- * "Parallel random numbers: as easy as 1, 2, 3", 2011.
+ * column. "integer":true marks float64 that were written as integers, and count as int64. Random operands are float64:
+ * the cell (row, col) of an operand with so many cols is x = Philox4x32-10(key = seed, counter = row * cols + col),
+ * u = x[0] | x[1] << 32, (u >> 11) * 2^-53 (key words: low, high half of seed; counter words: low, high half, 0, 0).
+ * J. Salmon et al., "Parallel random numbers: as easy as 1, 2, 3", 2011.
  */
 #ifndef MILLRACE_MATRIX_H
 #define MILLRACE_MATRIX_H
@@ -30,9 +28,20 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__ && sizeof(double) == 8, 
 
 typedef unsigned long long ull; /* what printf knows for uint64_t */
 
-/* Index into struct args. The last three are those of a tile, absent otherwise: the largest rows and columns of
- * a tile, and its number, row by row over the grid. With TILE_M and TILE_N alone they ask for a cut into such. */
-enum { MATRIX_M, MATRIX_K, MATRIX_N, MATRIX_TILE_M, MATRIX_TILE_N, MATRIX_TILE, MATRIX_ARGS };
+/* Index into struct args. TILE_M to TILE are those of a tile, absent otherwise: the largest rows and columns of
+ * a tile, and its number, row by row over the grid. With TILE_M and TILE_N alone they ask for a cut into such.
+ * HEADER and LABELS are for the reader of tables (margins.h), and never reach a job. */
+enum {
+    MATRIX_M,
+    MATRIX_K,
+    MATRIX_N,
+    MATRIX_TILE_M,
+    MATRIX_TILE_N,
+    MATRIX_TILE,
+    MATRIX_HEADER,
+    MATRIX_LABELS,
+    MATRIX_ARGS
+};
 #define MATRIX_SIDES 3 /* M, K, N */
 
 #define MATRIX_SIDE_MAX 2147483648.0 /* 2^31: products of two sides fit int64_t */
@@ -44,6 +53,8 @@ const char *dtype_name(enum dtype t);                  /* "f8", ... */
 enum dtype  dtype_from_name(const char *name);         /* or DTYPE_COUNT */
 enum dtype  dtype_promote(enum dtype a, enum dtype b); /* NumPy's: f4 with an integer is f8, i4 with i8 is i8 */
 
+static inline bool dtype_is_integer(enum dtype t) { return t == DTYPE_I8 || t == DTYPE_I4; }
+
 enum operand_at { OPERAND_BODY, OPERAND_BLOB, OPERAND_RANDOM };
 
 struct operand {
@@ -54,8 +65,11 @@ struct operand {
     int             blob;   /* BLOB: index into the names */
     uint64_t        offset; /* BODY, BLOB: bytes in front of the first number */
     uint64_t        seed;   /* RANDOM */
-    bool            is_rounded, is_whole;
+    bool            is_integer; /* float64 that hold integers, and count as int64 */
 };
+
+/* The type of their product. */
+enum dtype operands_dtype(const struct operand operands[2]);
 
 /* A and B of a job; that they lie within the body is checked, blobs are as large as the caller finds them.
  * ERR_BODY, ERR_PARAM. */

@@ -33,11 +33,15 @@ enum dtype dtype_from_name(const char *name)
 
 enum dtype dtype_promote(enum dtype a, enum dtype b)
 {
-    bool is_whole_a = a == DTYPE_I8 || a == DTYPE_I4, is_whole_b = b == DTYPE_I8 || b == DTYPE_I4;
-
     if (a == b)
         return a;
-    return is_whole_a && is_whole_b ? DTYPE_I8 : DTYPE_F8;
+    return dtype_is_integer(a) && dtype_is_integer(b) ? DTYPE_I8 : DTYPE_F8;
+}
+
+enum dtype operands_dtype(const struct operand operands[2])
+{
+    return dtype_promote(operands[0].is_integer ? DTYPE_I8 : operands[0].dtype,
+                         operands[1].is_integer ? DTYPE_I8 : operands[1].dtype);
 }
 
 /* ---- refs ---------------------------------------------------------------- */
@@ -68,9 +72,8 @@ static bool read_operand(const json_t *doc, int blob_count, struct operand *o)
     o->blob = (int)(blob < INPUT_BLOBS_MAX ? blob : INPUT_BLOBS_MAX);
     o->dtype = type ? dtype_from_name(type) : DTYPE_F8;
     o->is_fortran = order && !strcmp(order, "F");
-    o->is_rounded = json_is_true(json_object_get(doc, "rounded"));
-    o->is_whole = o->dtype == DTYPE_F8 && json_is_true(json_object_get(doc, "whole"));
-    if (o->at == OPERAND_RANDOM && (o->dtype != DTYPE_F8 || o->is_fortran))
+    o->is_integer = o->dtype == DTYPE_F8 && json_is_true(json_object_get(doc, "integer"));
+    if (o->at == OPERAND_RANDOM && (o->dtype != DTYPE_F8 || o->is_fortran || o->is_integer))
         return false; /* they are made as float64, row by row */
     return o->dtype < DTYPE_COUNT && (!order || o->is_fortran || !strcmp(order, "C")) &&
            (o->at != OPERAND_BLOB || o->blob < blob_count);
@@ -130,9 +133,8 @@ static void write_operand(const struct operand *o, struct buf *refs)
     }
     if (o->at == OPERAND_BLOB)
         buf_printf(refs, ",\"blob\":%d", o->blob);
-    buf_printf(refs, ",\"offset\":%llu,\"dtype\":\"%s\",\"order\":\"%s\"%s%s}", (unsigned long long)o->offset,
-               dtype_name(o->dtype), o->is_fortran ? "F" : "C", o->is_rounded ? ",\"rounded\":true" : "",
-               o->is_whole ? ",\"whole\":true" : "");
+    buf_printf(refs, ",\"offset\":%llu,\"dtype\":\"%s\",\"order\":\"%s\"%s}", (unsigned long long)o->offset,
+               dtype_name(o->dtype), o->is_fortran ? "F" : "C", o->is_integer ? ",\"integer\":true" : "");
 }
 
 void operands_write(const struct operand operands[2], const char *const *names, int name_count, struct buf *refs)

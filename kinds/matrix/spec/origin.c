@@ -128,6 +128,24 @@ static enum err read_object(const struct place *p, const json_t *doc, struct gat
     return gather_blob(g, i, json_string_value(blob), p->why);
 }
 
+/* What makes an object this long is usually a matrix under some key, so the key is the better reason. */
+static enum err refuse_long(const struct place *p, const struct buf *text)
+{
+    const char *first = (const char *)memchr(text->data, '{', text->len) + 1;
+    json_t     *key = json_loadb(first, (size_t)(text->data + text->len - first),
+                                 JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK, NULL);
+    const char *name = json_string_value(key);
+    enum err    e;
+
+    if (name && strcmp(name, "blob") != 0 && strcmp(name, "object") != 0 && strcmp(name, "random") != 0)
+        e = refuse(p, "has the unknown key", name);
+    else
+        e = fault_set(p->why, ERR_JSON, "byte %llu: the object that stands for operand %c has more than %d characters",
+                      (ull)p->at, p->letter, ORIGIN_MAX);
+    json_decref(key);
+    return e;
+}
+
 enum err origin_read(const struct buf *text, uint64_t at, struct gather *g, int i, struct fault *why)
 {
     const struct place p = {(char)('A' + i), at, why};
@@ -137,8 +155,7 @@ enum err origin_read(const struct buf *text, uint64_t at, struct gather *g, int 
     enum err           e;
 
     if (text->len > ORIGIN_MAX)
-        return fault_set(why, ERR_JSON, "byte %llu: the object that stands for operand %c has more than %d characters",
-                         (ull)at, p.letter, ORIGIN_MAX);
+        return refuse_long(&p, text);
     if (nul) /* jansson takes one behind a number */
         return fault_set(why, ERR_JSON, "byte %llu: operand %c: a NUL byte", (ull)at + (ull)(nul - text->data),
                          p.letter);

@@ -5,12 +5,14 @@
 #include <string.h>
 
 #include "kinds/matrix/spec/lookalike.h"
+#include "kinds/matrix/spec/notation.h"
 
 #define SHOWN 40 /* bytes of a field that an error message quotes */
 
 typedef unsigned long long ull;
 
-static const char separators[] = ";\t,| ";
+/* Of two that yield as many numbers, the earlier wins: the comma may also be a decimal mark. */
+static const char separators[] = ";\t|, ";
 
 /* ---- one line ---- */
 
@@ -19,27 +21,29 @@ struct line {
     uint64_t    fields; /* including empty ones */
     uint64_t    width;  /* up to the last field that is not empty */
     uint64_t    numbers, words;
-    uint64_t    names;   /* words that do not look like numbers */
-    uint64_t    markers; /* fields that stand for a missing value */
+    uint64_t    markers; /* fields that stand for a missing value, up to the first that has other text */
     uint64_t    bad;     /* position of the first field that is not a number */
     enum cell   bad_cell;
     const char *bad_from, *bad_to;
-    bool        begins_with_name;
+    bool        has_name, begins_with_name; /* a name is a word that does not look like a number */
+    bool        has_other_text;             /* than markers */
 };
 
+/* The tests of lookalike.h are slow, so each stops as soon as the line's answer is known. */
 static void count_field(struct line *l, enum cell cell, const char *p, const char *end)
 {
-    bool is_name = cell == CELL_WORD && !lookalike_is_number(p, end);
-
     l->fields++;
     if (cell != CELL_EMPTY)
         l->width = l->fields;
     l->numbers += cell != CELL_WORD && cell != CELL_EMPTY && cell != CELL_MISSING;
     l->words += cell == CELL_WORD;
-    l->names += is_name;
-    l->markers += cell == CELL_MISSING || (cell == CELL_WORD && lookalike_is_missing(p, end));
+    l->has_name = l->has_name || (cell == CELL_WORD && !lookalike_is_number(p, end));
+    if (cell != CELL_EMPTY && !l->has_other_text) {
+        l->has_other_text = cell != CELL_MISSING && (cell != CELL_WORD || !lookalike_is_missing(p, end));
+        l->markers += !l->has_other_text;
+    }
     if (l->fields == 1)
-        l->begins_with_name = is_name;
+        l->begins_with_name = l->has_name;
     if (cell == CELL_NUMBER || l->bad)
         return;
     l->bad = l->fields;
@@ -70,6 +74,31 @@ static struct line read_line(const char *p, const char *end, char separator, boo
     return l;
 }
 
+/* As read_line, for what follows the first `labels` fields. */
+static struct line read_after(uint64_t labels, const char *p, const char *end, char separator, bool is_complete)
+{
+    for (; labels; labels--) {
+        p = cell_end(p, end, separator);
+        if (p++ == end)
+            return (struct line){0};
+    }
+    return read_line(p, end, separator, is_complete);
+}
+
+static bool begins_comment(const char *p, const char *end) { return end - p > 1 && *p == '#' && strchr("# \t", p[1]); }
+
+static bool has_digit(const char *p, const char *end)
+{
+    while (p < end && !is_digit(*p))
+        p++;
+    return p < end;
+}
+
+bool empty_line_is_row(const struct empty_line *l, uint64_t cols)
+{
+    return l->has_text || l->fields > 1 || (l->blanks && l->blanks + 1 == cols);
+}
+
 /* True if the line has only numbers, apart from empty fields at its end. */
 static bool is_row(const struct line *l) { return l->numbers && (!l->bad || l->bad > l->width); }
 
@@ -78,15 +107,18 @@ static bool is_row(const struct line *l) { return l->numbers && (!l->bad || l->b
 /* Chooses the separator from the last line; none if it has one field. Returns false if it is not a row of numbers. */
 static bool find_separator(struct preamble *p, const char *end, bool is_complete)
 {
-    uint64_t max_numbers = 0;
+    const char *start = p->text.data + p->line;
+    uint64_t    max_numbers = 0;
 
+    if (p->row <= p->header || begins_comment(start, end) || !has_digit(start, end))
+        return false;
     for (const char *s = separators; *s; s++) {
-        struct line l = read_line(p->text.data + p->line, end, *s, is_complete);
+        struct line l = read_after(p->labels, start, end, *s, is_complete);
 
         if (!is_row(&l) || l.numbers <= max_numbers)
             continue;
         max_numbers = l.numbers;
-        p->dialect.separator = l.fields == 1 ? '\n' : *s;
+        p->dialect.separator = p->labels + l.fields == 1 ? '\n' : *s;
     }
     return max_numbers;
 }
@@ -108,7 +140,7 @@ size_t preamble_take(struct preamble *p, const char *text, size_t len, bool *is_
     p->row += !p->row;
     buf_append(&p->text, text, len < space ? len : space);
     *is_found = false;
-    for (; p->scanned < p->text.len && !*is_found; p->scanned++) {
+    for (; p->scanned < p->text.len && !*is_found && p->row <= MARGIN_MAX + 1; p->scanned++) {
         const char *c = p->text.data + p->scanned;
         char        before = p->scanned ? c[-1] : '\n';
 
@@ -125,6 +157,8 @@ size_t preamble_take(struct preamble *p, const char *text, size_t len, bool *is_
     p->text.len = p->scanned; /* table.c reads the rest */
     return p->text.len - old_len;
 }
+
+bool preamble_is_full(const struct preamble *p) { return p->text.len == PREAMBLE_MAX || p->row > MARGIN_MAX + 1; }
 
 bool preamble_end(struct preamble *p)
 {
@@ -182,30 +216,20 @@ static bool next_line(const struct preamble *p, size_t limit, struct above *a)
     return true;
 }
 
-static bool is_comment(const struct above *a)
-{
-    return a->end - a->start > 1 && *a->start == '#' && strchr("# \t", a->start[1]);
-}
+static bool is_comment(const struct above *a) { return begins_comment(a->start, a->end); }
 
-/* width: of the first row of numbers. */
-static enum err check_line(const struct above *a, const struct line *l, uint64_t width, struct fault *why)
+/* l: the line without its labels. width: of the first row of numbers. */
+static enum err check_line(const struct preamble *p, const struct above *a, const struct line *l, uint64_t width,
+                           struct fault *why)
 {
     bool has_only_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
-    bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_cell == CELL_WORD && (l->names || !has_gap) &&
+    bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_cell == CELL_WORD && (l->has_name || !has_gap) &&
                                             lookalike_is_title(a->start, a->end));
 
-    if (!l->width || (is_title && l->width != width) || (has_only_words && l->names) || is_comment(a))
+    if (!l->width || (is_title && l->width != width) || (has_only_words && l->has_name) || is_comment(a))
         return ERR_OK;
-    if (has_only_words && l->bad_cell == CELL_WORD) {
-        const char *from = l->bad_from, *to = l->bad_to;
-
-        cell_trim(&from, &to);
-        return fault_set(why, ERR_BODY,
-                         "row %llu, column %llu: '%.*s' is not a number; write it as a plain one, or begin the row "
-                         "with '# ' if it has names",
-                         (ull)a->row, (ull)l->bad, (int)(to - from < SHOWN ? to - from : SHOWN), from);
-    }
-    return cell_refuse(l->bad_cell, l->bad_from, l->bad_to, a->row, l->bad, why);
+    cell_refuse(l->bad_cell, l->bad_from, l->bad_to, a->row, p->labels + l->bad, why);
+    return margin_advise(&p->margins->header, p->operand, a->row, why);
 }
 
 /* The end of the first row of numbers, or of its buffered part. */
@@ -218,21 +242,16 @@ static const char *line_end(const struct preamble *p)
     return end;
 }
 
-/* Compares the first row of numbers with the line above it, which may reveal an index column or a decimal comma. */
+/* Compares the first row of numbers with the line above it, which may reveal a gap or a decimal comma. */
 static enum err check_names(const struct preamble *p, const struct line *names, const struct line *numbers,
                             struct fault *why)
 {
     const char *start = p->text.data + p->line, *end = line_end(p);
     struct line as_one;
 
-    if (names->width > 1 && names->width == numbers->width && names->bad == 1 && names->bad_cell == CELL_EMPTY)
-        return fault_set(why, ERR_BODY,
-                         "row %llu, column 1 is empty: without a name the column seems to number the rows; write the "
-                         "table without it (pandas: index=False)",
-                         (ull)(p->row - 1));
     if (names->width > numbers->width && numbers->fields >= names->width)
-        return cell_refuse(CELL_EMPTY, "", "", p->row, numbers->width + 1, why);
-    if (names->width != 1 || numbers->width != 2 || p->dialect.separator != ',')
+        return cell_refuse(CELL_EMPTY, "", "", p->row, p->labels + numbers->width + 1, why);
+    if (names->width != 1 || numbers->width != 2 || p->labels || p->dialect.separator != ',')
         return ERR_OK;
     as_one = read_line(start, end, ';', true);
     if (!is_row(&as_one))
@@ -251,17 +270,38 @@ static enum err refuse_all(const struct preamble *p, struct fault *why)
     while (next_line(p, p->text.len, &a)) {
         struct line best = {0};
 
+        if (a.row <= p->header || is_comment(&a) || !has_digit(a.start, a.end))
+            continue;
         for (const char *s = separators; *s; s++) {
-            struct line l = read_line(a.start, a.end, *s, true);
+            struct line l = read_after(p->labels, a.start, a.end, *s, true);
 
             if (l.numbers > best.numbers)
                 best = l;
         }
-        if (best.numbers && best.bad && !is_comment(&a))
-            return cell_refuse(best.bad_cell, best.bad_from, best.bad_to, a.row, best.bad, why);
+        if (!best.numbers || !best.bad)
+            continue;
+        cell_refuse(best.bad_cell, best.bad_from, best.bad_to, a.row, p->labels + best.bad, why);
+        return best.bad == 1 ? margin_advise(&p->margins->labels, p->operand, p->labels + 1, why) : ERR_BODY;
     }
-    return fault_set(why, ERR_BODY, "there is no row of numbers in %s",
-                     p->text.len == PREAMBLE_MAX ? "the first MiB" : "this text");
+    if (p->row > MARGIN_MAX + 1)
+        return fault_set(why, ERR_BODY, "more than %d lines at the start have no row of numbers", MARGIN_MAX);
+    return fault_set(why, ERR_BODY, "there is no row of numbers in %s%s",
+                     p->text.len == PREAMBLE_MAX ? "the first MiB" : "this text",
+                     p->header || p->labels ? ", apart from what header and labels leave out" : "");
+}
+
+/* If header= has skipped only a title, the names that it was meant for would be read as data. */
+static enum err check_header(const struct preamble *p, uint64_t width, struct fault *why)
+{
+    struct above a = {0};
+
+    while (next_line(p, p->line, &a))
+        if (read_line(a.start, a.end, p->dialect.separator, true).width >= width)
+            return ERR_OK;
+    return fault_set(why, ERR_BODY,
+                     "header is %llu, but no row above row %llu has a name for each column; count titles and blank "
+                     "lines too, say 0 if the columns have no names, or add labels if the rows have names",
+                     (ull)p->header, (ull)p->row);
 }
 
 enum err preamble_check(const struct preamble *p, bool is_found, struct fault *why)
@@ -269,19 +309,19 @@ enum err preamble_check(const struct preamble *p, bool is_found, struct fault *w
     struct above a = {0};
     struct line  numbers, above = {0};
     char         separator = p->dialect.separator;
+    enum err     e = ERR_OK;
 
     if (!is_found)
         return refuse_all(p, why);
-    numbers = read_line(p->text.data + p->line, line_end(p), separator, true);
-    while (next_line(p, p->line, &a)) {
-        enum err e;
-
-        above = read_line(a.start, a.end, separator, true);
-        e = check_line(&a, &above, numbers.width, why);
-        if (e)
-            return e;
+    numbers = read_after(p->labels, p->text.data + p->line, line_end(p), separator, true);
+    while (!e && next_line(p, p->line, &a)) {
+        above = read_after(p->labels, a.start, a.end, separator, true);
+        if (a.row > p->header)
+            e = check_line(p, &a, &above, numbers.width, why);
     }
-    return check_names(p, &above, &numbers, why);
+    if (!e && p->header)
+        e = check_header(p, numbers.width, why);
+    return e ? e : check_names(p, &above, &numbers, why);
 }
 
 bool preamble_lacks_name(const struct preamble *p)
@@ -299,7 +339,7 @@ bool preamble_lacks_name(const struct preamble *p)
            names.width + 1 == read_line(first, line_end(p), p->dialect.separator, true).width;
 }
 
-/* ---- evidence for warnings ---- */
+/* ---- evidence of names and of missing rows ---- */
 
 /* Judges a line that has one field less than `row`, the first row of numbers. */
 static enum names judge_short_names(const struct above *a, const struct line *l, const struct above *row,
@@ -332,16 +372,24 @@ static enum names judge_names(const struct above *a, const struct above *row, ui
     return lookalike_is_index_name(start, cell_end(start, a->end, separator)) ? NAMES_OF_INDEX : NAMES_ALL;
 }
 
-/* In one column, a blank line below the name is what R and spreadsheets write for a missing value. */
-static bool is_missing_row(const struct above *a, const struct line *l, uint64_t cols, char separator, bool is_named)
+/* whole, cols: with the labels. is_named: the line is below the name of the only column, where R and spreadsheets write
+ * a blank line for a missing value. */
+static bool is_missing_row(const struct preamble *p, const struct above *a, const struct line *whole, uint64_t cols,
+                           bool is_named)
 {
+    const char        separator = p->dialect.separator;
     size_t            len = (size_t)(a->end - a->start);
-    struct empty_line empty = {l->fields, separator == ' ' ? len : 0, memchr(a->start, '"', len)};
+    struct line       l = p->labels ? read_after(p->labels, a->start, a->end, separator, true) : *whole;
+    struct empty_line empty = {p->labels + l.fields, separator == ' ' ? len : 0, memchr(a->start, '"', len)};
 
-    return l->width ? l->markers == cols : empty_line_is_row(&empty, cols) || (cols == 1 && is_named);
+    if (l.width)
+        return p->labels + l.markers == cols;
+    if (p->labels && !l.fields) /* a title, or a blank line */
+        return false;
+    return empty_line_is_row(&empty, cols) || is_named;
 }
 
-enum names preamble_describe(const struct preamble *p, struct missing_rows *missing)
+enum names preamble_describe(const struct preamble *p, uint64_t *missing_row)
 {
     const struct above row = {.start = p->text.data + p->line, .end = line_end(p)};
     const char         separator = p->dialect.separator;
@@ -350,22 +398,23 @@ enum names preamble_describe(const struct preamble *p, struct missing_rows *miss
     enum names         names = NAMES_NONE;
     bool               has_title = false, is_below_name = false;
 
+    *missing_row = 0;
     while (next_line(p, p->line, &a)) {
-        struct line l = read_line(a.start, a.end, separator, true);
+        const struct line l = read_line(a.start, a.end, separator, true);
 
-        if (is_missing_row(&a, &l, cols, separator, is_below_name)) {
-            missing_rows_add(missing, a.row);
+        if (a.row > p->header && is_missing_row(p, &a, &l, cols, is_below_name)) {
+            *missing_row = *missing_row ? *missing_row : a.row;
         } else if (l.width) {
             enum names found = judge_names(&a, &row, cols, separator);
 
             if (found != NAMES_NONE && (found != NAMES_OR_TITLE || names == NAMES_NONE)) /* names win over a title */
                 names = found;
-            is_below_name = !is_comment(&a) && !lookalike_is_phrase(a.start, a.end);
+            is_below_name = cols == 1 && !is_comment(&a) && !lookalike_is_phrase(a.start, a.end);
             has_title = !is_comment(&a) && l.width < cols;
-            *missing = (struct missing_rows){0}; /* empty rows above text are layout */
+            *missing_row = 0; /* empty rows above text are layout */
         }
     }
-    if (has_title && names == NAMES_NONE) /* and so are those that set a title apart */
-        *missing = (struct missing_rows){0};
+    if (has_title && names == NAMES_NONE && !p->labels) /* and so are those that set a title apart */
+        *missing_row = 0;
     return names;
 }

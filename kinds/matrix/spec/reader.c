@@ -125,7 +125,7 @@ static enum err step(struct matrix_reader *r, const char *p)
             continue;
         e = rule->act ? rule->act(r) : ERR_OK;
         if (!e)
-            r->state = rule->next;
+            r->state = r->is_rows && rule->next == AFTER_MATRIX ? END : rule->next;
         return e;
     }
     return refuse_byte(r, *p, offset_of(r, p));
@@ -186,6 +186,16 @@ struct matrix_reader *matrix_reader_new(struct gather *g)
     return r;
 }
 
+struct matrix_reader *matrix_reader_new_rows(struct gather *g, int operand)
+{
+    struct matrix_reader *r = matrix_reader_new(g);
+
+    r->is_rows = true;
+    r->current = operand;
+    r->state = MATRIX;
+    return r;
+}
+
 static enum err report(const struct matrix_reader *r, struct fault *why)
 {
     if (r->fault.err && why)
@@ -214,7 +224,7 @@ enum err matrix_reader_finish(struct matrix_reader *r, struct fault *why)
 
     if (!r->fault.err && r->state != END)
         fault_set(&r->fault, ERR_JSON, "byte %llu: the document ends too early", (ull)r->offset);
-    else if (!r->fault.err && !(has_a && has_b))
+    else if (!r->fault.err && !r->is_rows && !(has_a && has_b))
         fault_set(&r->fault, ERR_JSON, "the key \"%c\" is missing", has_a ? 'B' : 'A');
     return report(r, why);
 }

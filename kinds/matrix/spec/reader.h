@@ -29,9 +29,12 @@ struct matrix_reader;
 /* g is borrowed until matrix_reader_free. */
 struct matrix_reader *matrix_reader_new(struct gather *g);
 
+/* The same for a document that is only the rows of this operand: [[..],[..]]. */
+struct matrix_reader *matrix_reader_new_rows(struct gather *g, int operand);
+
 enum err matrix_reader_feed(struct matrix_reader *r, const char *bytes, size_t len, struct fault *why) MUST_CHECK;
 
-/* The document is over: both operands are given and closed. */
+/* The document is over: its operands are given and closed. */
 enum err matrix_reader_finish(struct matrix_reader *r, struct fault *why) MUST_CHECK;
 
 void matrix_reader_free(struct matrix_reader *r);

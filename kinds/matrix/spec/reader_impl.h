@@ -42,6 +42,7 @@ struct matrix_reader {
     enum state     state;
     struct fault   fault; /* of the call that failed */
     struct gather *gather;
+    bool           is_rows; /* the document is one operand */
     uint64_t       text_max;
     uint64_t       offset; /* of the piece at hand within the document */
     const char    *piece;  /* borrowed while it is fed */

@@ -33,7 +33,6 @@ struct notation {
 };
 
 static const struct notation json = {"JSON", "{\"C\":[", '[', ',', ']', ',', "]}"};
-static const struct notation json_rounded = {"JSON", "{\"C\":[", '[', ',', ']', ',', "],\"rounded\":true}"};
 static const struct notation csv = {"CSV", "", 0, ',', '\n', 0, ""};
 static const struct notation tsv = {"TSV", "", 0, '\t', '\n', 0, ""};
 
@@ -245,14 +244,10 @@ static enum err open_text(const struct result_face *face, const char *rows, cons
     return ERR_OK;
 }
 
-static bool says_rounded(const char *json) { return json && strstr(json, "\"rounded\":true"); }
-
 static enum err open_json(const struct result_face *face, const char *rows, const char *cols, void **stream,
                           uint64_t *size, struct fault *why)
 {
-    bool is_rounded = says_rounded(face->verified) || says_rounded(face->layout);
-
-    return open_text(face, rows, cols, is_rounded ? &json_rounded : &json, stream, size, why);
+    return open_text(face, rows, cols, &json, stream, size, why);
 }
 
 static enum err open_csv(const struct result_face *face, const char *rows, const char *cols, void **stream,
@@ -323,10 +318,7 @@ static int64_t read_numbers(void *stream, uint64_t offset, char *out, size_t len
 
 static const struct schema product_schema[] = {
     {"Product", "The product of two matrices, or a window of it.",
-     (const struct schema_field[]){
-         {"C", "number[][]", "A list of rows."},
-         {"rounded?", "flag", "The operands were text, and some whole numbers may not be exact."},
-         {0}}},
+     (const struct schema_field[]){{"C", "number[][]", "A list of rows."}, {0}}},
     {0},
 };
 

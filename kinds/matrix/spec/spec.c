@@ -24,6 +24,10 @@ static const struct param params[] = {
     [MATRIX_TILE_N] = {"tile_n", PARAM_INT, 1, MATRIX_SIDE_MAX, false, NAN, "", "columns of a tile"},
     [MATRIX_TILE] = {"tile", PARAM_INT, 0, MATRIX_SIDE_MAX, false, NAN, "",
                      "number of the tile to compute, counted row by row"},
+    [MATRIX_HEADER] = {"header", PARAM_TEXT, 1, 16, false, NAN, "",
+                       "rows of names above the tables A and B, each a number or auto, such as 1,0"},
+    [MATRIX_LABELS] = {"labels", PARAM_TEXT, 1, 16, false, NAN, "",
+                       "columns of names at the left of the tables A and B, each a number or auto, such as 1,0"},
     [MATRIX_ARGS] = {.type = PARAM_END},
 };
 
@@ -116,13 +120,15 @@ static enum err check(const struct args *args, const struct input *in, const str
     struct operand operands[2];
     enum err       e = check_sides(args, limits, why);
 
+    if (!e && (args_text(args, MATRIX_HEADER) || args_text(args, MATRIX_LABELS))) /* a form would have taken them */
+        e = fault_set(why, ERR_PARAM, "header and labels are only for tables, which come as the parts of a form");
     if (!e)
         e = check_tiles(args, why);
     if (!e)
         e = check_inline(args, in, limits->inline_max, why);
     if (!e)
         e = operands_read(args, in, operands, why);
-    return e ? e : check_result(args, dtype_promote(operands[0].dtype, operands[1].dtype), limits, result_bytes, why);
+    return e ? e : check_result(args, operands_dtype(operands), limits, result_bytes, why);
 }
 
 /* A slow core does 5,000 operations in a microsecond. */
@@ -143,16 +149,6 @@ static double predict(const struct args *args, const struct input *in, struct bu
     return us;
 }
 
-/* Tiles are multiplied as floats, and nobody puts together what each of them found: the layout says that whole numbers
- * may have been altered. */
-static void tell_rounded(const struct operand operands[2], struct buf *layout)
-{
-    if (!operands[0].is_whole && !operands[0].is_rounded && !operands[1].is_rounded)
-        return;
-    layout->len--; /* the brace */
-    buf_text(layout, ",\"rounded\":true}");
-}
-
 /* Tiles that the job names, or those that fit the fleet. A job that is a tile is never cut. */
 static int64_t split(struct args *args, const struct input *in, const struct share *share, struct buf *layout)
 {
@@ -164,7 +160,7 @@ static int64_t split(struct args *args, const struct input *in, const struct sha
 
     if (!isnan(args->real[MATRIX_TILE]) || operands_read(args, in, operands, NULL))
         return 1;
-    dtype = dtype_promote(operands[0].dtype, operands[1].dtype);
+    dtype = operands_dtype(operands);
     if (!args->integer[MATRIX_TILE_M])
         g = plan_cut(m, k, n, dtype, share);
     else
@@ -176,7 +172,6 @@ static int64_t split(struct args *args, const struct input *in, const struct sha
     args->real[MATRIX_TILE_M] = (double)g.tile_rows;
     args->real[MATRIX_TILE_N] = (double)g.tile_cols;
     layout_write(&(struct layout){m, n, g.tile_rows, g.tile_cols, dtype}, layout);
-    tell_rounded(operands, layout);
     return g.count;
 }
 

@@ -6,9 +6,21 @@
 
 #include "kinds/matrix/spec/notation.h"
 
-void table_begin(struct table *t, struct gather *g, int operand)
+#define SHOWN 3 /* numbers that a refusal quotes */
+
+static uint64_t skipped_by(const struct margin *m, int operand)
 {
-    *t = (struct table){.gather = g, .operand = operand, .may_number_columns = true};
+    return m->counts[operand] == MARGIN_AUTO ? 0 : (uint64_t)m->counts[operand];
+}
+
+void table_begin(struct table *t, struct gather *g, int operand, const struct margins *margins)
+{
+    *t = (struct table){.gather = g,
+                        .operand = operand,
+                        .preamble = {.margins = margins,
+                                     .operand = operand,
+                                     .header = skipped_by(&margins->header, operand),
+                                     .labels = skipped_by(&margins->labels, operand)}};
     gather_open(g, operand);
 }
 
@@ -34,7 +46,7 @@ static enum err push(struct table *t, double value, const char *text, const char
         if (e)
             return e;
     }
-    if (exact_add(&part->exact, &value, 1))
+    if (exact_add(&part->exact, text, end, &value, 1))
         exact_read(&part->exact, text, end, value);
     memcpy(numbers->data + numbers->len, &value, sizeof value);
     numbers->len += sizeof value;
@@ -42,18 +54,13 @@ static enum err push(struct table *t, double value, const char *text, const char
     return ERR_OK;
 }
 
-/* R and pandas write an index for unnamed rows or columns. Only the whole table shows whether it is index or data. */
-static void track_numbering(struct table *t, double value, const char *text, const char *end)
+/* R and pandas write an index for unnamed rows. Only the whole table shows whether it is index or data. */
+static void track_numbering(struct table *t, double value)
 {
     if (t->may_number_rows && !t->numbers) {
         t->first_number = t->rows ? t->first_number : value;
         t->may_number_rows =
             (t->first_number == 0 || t->first_number == 1) && value == t->first_number + (double)t->rows;
-    }
-    if (t->may_number_columns) {
-        bool is_whole = skip_digits(text + (*text == '-'), end) == end;
-
-        t->may_number_columns = t->rows ? !is_whole : is_whole && value == (double)t->numbers;
     }
 }
 
@@ -73,37 +80,61 @@ static void note_empty_field(struct table *t, const char *p, const char *end)
 {
     t->empty.fields += t->dialect.separator != ' ';
     t->empty.blanks += t->dialect.separator == ' ' ? (uint64_t)(end - p) : 0;
-    t->empty.has_quotes |= memchr(p, '"', (size_t)(end - p)) != NULL;
+    t->empty.has_text |= memchr(p, '"', (size_t)(end - p)) != NULL;
 }
 
-static void warn(const struct table *t)
+/* The start of a row or column, for a message. */
+static void put_start(const struct series *s, struct buf *out)
 {
-    const char operand = (char)('A' + t->operand);
-
-    labels_warn(&(struct labels){&t->sample, t->names, t->rows, t->first_line}, operand, &t->gather->warning);
-    missing_rows_warn(&t->missing, operand, &t->gather->warning);
+    for (int i = 0; i < s->count && i < SHOWN; i++)
+        buf_printf(out, "%s%.15g", i ? ", " : "", s->at[i].value);
+    buf_text(out, s->count > SHOWN ? ", ..." : "");
 }
 
-static enum err check_numbering(const struct table *t, struct fault *why)
+static enum err refuse_names(const struct table *t, bool is_row, struct fault *why)
 {
-    if (t->may_number_rows && t->rows > 1)
-        return fault_set(why, ERR_BODY,
-                         "column 1 has no name and seems to number the rows; give it a name, or write the table "
-                         "without it (R: row.names=FALSE)");
-    if (t->may_number_columns && t->rows > 1 && t->cols > 2 && t->first_line == 1)
-        return fault_set(why, ERR_BODY,
-                         "row 1 seems to number the columns; write the table without it (pandas: header=False), or "
-                         "write its 0 as 0.0 if it is data");
+    const struct margins *margins = t->preamble.margins;
+    const struct series   first = is_row ? sample_row(&t->sample, 0) : sample_column(&t->sample, 0);
+    const uint64_t        place = is_row ? t->first_line : 1;
+    struct buf            start = {0};
+
+    put_start(&first, &start);
+    fault_set(why, ERR_BODY, "%s %llu (%.*s) looks like the names of the %s", is_row ? "row" : "column", (ull)place,
+              (int)start.len, start.data, is_row ? "columns" : "rows");
+    buf_free(&start);
+    return margin_ask(is_row ? &margins->header : &margins->labels, t->operand, place, why);
+}
+
+static enum err check_names(const struct table *t, struct fault *why)
+{
+    const struct margins *margins = t->preamble.margins;
+    const bool has_corner = t->corner[0] == CELL_EMPTY || (t->corner[0] == CELL_WORD && t->corner[1] == CELL_NUMBER);
+    const struct labels labels = {&t->sample, t->names, t->rows, has_corner};
+
+    if (margins->header.counts[t->operand] == MARGIN_AUTO && labels_has_column_names(&labels, t->operand))
+        return refuse_names(t, true, why);
+    if (margins->labels.counts[t->operand] == MARGIN_AUTO &&
+        ((t->may_number_rows && t->rows > 1) || labels_has_row_names(&labels)))
+        return refuse_names(t, false, why);
     return ERR_OK;
 }
 
-static enum err check_commas(const struct table *t, struct fault *why)
+static enum err check_marks(const struct table *t, struct fault *why)
 {
+    const bool is_comma = t->dialect.decimal == ',';
+
     if (!t->dialect.decimal || t->dialect.is_decimal_sure)
         return ERR_OK;
     return fault_set(why, ERR_BODY,
-                     "every comma has three digits after it, so it may be read in two ways; write numbers without "
-                     "separators of thousands, or decimals with a point");
+                     "every %s has three digits after it, so it may be read in two ways; write numbers without "
+                     "separators of thousands, or %s",
+                     is_comma ? "comma" : "point", is_comma ? "decimals with a point" : "add a 0 to one decimal");
+}
+
+/* Spreadsheets pad a table with the same lines that pandas writes for missing values. */
+static enum err refuse_missing_row(uint64_t line, struct fault *why)
+{
+    return fault_set(why, ERR_BODY, "row %llu has no numbers; fill in its missing values, or delete it", (ull)line);
 }
 
 /* Reports an empty row or field that is followed by data. */
@@ -114,22 +145,35 @@ static enum err refuse_gap(const struct table *t, struct fault *why)
     return cell_refuse(CELL_EMPTY, "", "", t->line, t->gap, why);
 }
 
+static void skip_label(struct table *t, enum cell cell)
+{
+    if (t->fields == 1 && t->rows < 2)
+        t->corner[t->rows] = cell;
+    t->empty.has_text |= cell != CELL_EMPTY;
+}
+
 static enum err add_field(struct table *t, const char *p, const char *end, struct fault *why)
 {
-    char        space[CELL_MAX];
-    const char *text_end = NULL;
-    double      value = 0;
-    enum cell   cell = CELL_WORD;
+    char           space[CELL_MAX];
+    const char    *text_end = NULL;
+    double         value = 0;
+    enum cell      cell = CELL_WORD;
+    const bool     is_label = t->fields < t->preamble.labels && end - p <= CELL_MAX;
+    struct dialect of_label = {.separator = t->dialect.separator}; /* its decimal mark does not count */
 
     if (end - p > CELL_MAX)
         end = p + CELL_MAX + 1; /* the same length however the text was split */
     else
-        cell = cell_read(p, end, &t->dialect, space, &text_end, &value);
+        cell = cell_read(p, end, is_label ? &of_label : &t->dialect, space, &text_end, &value);
     if (cell == CELL_EMPTY)
         note_empty_field(t, p, end);
     if (cell == CELL_EMPTY && t->dialect.separator == ' ')
         return ERR_OK;
     t->fields++;
+    if (is_label) {
+        skip_label(t, cell);
+        return ERR_OK;
+    }
     if (cell == CELL_EMPTY) {
         t->gap = t->gap ? t->gap : t->fields;
         return ERR_OK;
@@ -138,34 +182,34 @@ static enum err add_field(struct table *t, const char *p, const char *end, struc
         return refuse_gap(t, why);
     if (cell != CELL_NUMBER)
         return cell_refuse(cell, p, end, t->line, t->fields, why);
-    if (t->rows && t->fields > t->cols && t->fields <= t->first_fields)
-        return cell_refuse(CELL_EMPTY, "", "", t->first_line, t->cols + 1, why);
-    if (t->rows && t->fields > t->cols)
+    if (t->rows && t->numbers == t->cols && t->fields <= t->first_fields)
+        return cell_refuse(CELL_EMPTY, "", "", t->first_line, t->fields, why);
+    if (t->rows && t->numbers == t->cols)
         return fault_set(why, ERR_BODY, "row %llu, column %llu: the rows above have %llu column%s", (ull)t->line,
-                         (ull)t->fields, (ull)t->cols, t->cols == 1 ? "" : "s");
-    track_numbering(t, value, space, text_end);
+                         (ull)t->fields, (ull)(t->fields - 1), t->fields == 2 ? "" : "s");
+    track_numbering(t, value);
     if (t->rows < SAMPLE_SIDE && t->numbers < SAMPLE_SIDE)
         sample_field(t, value, p, end, space, text_end);
     return push(t, value, space, text_end, why);
 }
 
-/* Ends a line. An empty one is remembered, because it is an error only if more numbers follow. */
+/* Ends a line. A blank one is remembered, because it is an error only if more numbers follow. */
 static enum err end_line(struct table *t, struct fault *why)
 {
     enum err e = ERR_OK;
 
     if (t->numbers && t->rows && t->numbers < t->cols) {
-        e = cell_refuse(CELL_EMPTY, "", "", t->line, t->numbers + 1, why);
+        e = cell_refuse(CELL_EMPTY, "", "", t->line, t->preamble.labels + t->numbers + 1, why);
     } else if (t->numbers) {
         t->first_line = t->rows ? t->first_line : t->line;
         t->first_fields = t->rows ? t->first_fields : t->fields;
         t->cols = t->numbers;
         t->rows++;
-    } else if ((t->fields > 1 || t->cols == 1) && !t->gap_line) {
+    } else if (empty_line_is_row(&t->empty, t->preamble.labels + t->cols)) {
+        e = refuse_missing_row(t->line, why);
+    } else if (t->preamble.labels + t->cols == 1 && !t->gap_line) {
         t->gap_line = t->line;
     }
-    if (!t->numbers && empty_line_is_row(&t->empty, t->cols))
-        missing_rows_add(&t->missing, t->line);
     t->empty = (struct empty_line){0};
     t->fields = t->numbers = t->gap = 0;
     t->line++;
@@ -241,13 +285,16 @@ static enum err read_numbers(struct table *t, const char *p, const char *end, st
 static enum err begin_numbers(struct table *t, bool is_found, struct fault *why)
 {
     struct preamble *p = &t->preamble;
+    uint64_t         missing_row;
     enum err         e = preamble_check(p, is_found, why);
 
     if (e)
         return e;
     t->has_begun = true;
     t->may_number_rows = preamble_lacks_name(p);
-    t->names = preamble_describe(p, &t->missing);
+    t->names = preamble_describe(p, &missing_row);
+    if (missing_row)
+        return refuse_missing_row(missing_row, why);
     t->dialect = p->dialect;
     t->line = p->row;
     e = read_numbers(t, p->text.data + p->line, p->text.data + p->text.len, why);
@@ -264,7 +311,7 @@ enum err table_feed(struct table *t, const char *text, size_t len, struct fault 
     if (t->has_begun)
         return read_numbers(t, text, text + len, why);
     taken = preamble_take(&t->preamble, text, len, &is_found);
-    if (!is_found && t->preamble.text.len < PREAMBLE_MAX)
+    if (!is_found && !preamble_is_full(&t->preamble))
         return ERR_OK;
     e = begin_numbers(t, is_found || preamble_end(&t->preamble), why);
     return e ? e : read_numbers(t, text + taken, text + len, why);
@@ -280,12 +327,10 @@ enum err table_end(struct table *t, struct fault *why)
     if (!e && t->partial.len)                           /* an unclosed quote */
         e = cell_refuse(CELL_WORD, t->partial.data, t->partial.data + t->partial.len - 1, t->line, t->fields + 1, why);
     if (!e)
-        e = check_numbering(t, why);
+        e = check_marks(t, why);
     if (!e)
-        e = check_commas(t, why);
+        e = check_names(t, why);
     if (!e)
         e = gather_shape(t->gather, t->operand, t->rows, t->cols, why);
-    if (!e)
-        warn(t);
     return e ? e : gather_close(t->gather, t->operand, why);
 }

@@ -449,17 +449,6 @@ def test_content_encoding__gets_one_warning_unless_the_key_shows_it(user):
         assert (int(done.stdout), done.stderr) == (len(packed), "")
 
 
-def test_compressed_operand_beside_a_doubtful_table__gives_one_member_with_both_warnings(user):
-    matrix = io.BytesIO()
-    numpy.save(matrix, numpy.ones((2, 1)))
-    user.server.call("put_object", Bucket=user.bucket, Key="b.npy", Body=matrix.getvalue(), ContentEncoding="gzip")
-    parts = {"A": b"1,2\n,\n", "B": json.dumps({"object": f"{user.url}/b.npy"})}
-    job = user.fleet.call("POST", "/matrix_multiplication", files=parts).json()["id"]
-    record = user.fleet.call("GET", f"/jobs/{job}")
-    assert record.text.count('"warning"') == 1
-    assert "row 2 has no numbers" in record.json()["warning"] and "Content-Encoding" in record.json()["warning"]
-
-
 def test_folder_markers__are_no_inputs_but_other_empty_objects_are(user):
     markers, empty = ["a", "a-1", "a/b", "c/", "d_$folder$"], ["a-0", "a/b/e", "f", "z"]
     files = ["a-1/x", "a/y", "d/x", "fg/x"]

@@ -232,13 +232,6 @@ def test_a_tile_is_opened_from_the_map_of_its_product(fleet, browser, home):
     browser.sees("Tile of")
 
 
-def test_page_shows_the_warning_about_a_table(fleet, browser, home):
-    tables = {"A": b"x,y\n,\n0.5,1.5\n", "B": b"1\n2\n"}
-    job = fleet.call("POST", "/matrix_multiplication", files=tables).json()["id"]
-    browser.open(f"{home}/#/jobs/{job}")
-    browser.sees("part A: row 2 has no numbers and was skipped", ".notice")
-
-
 def test_page_shows_a_running_product_that_has_no_worker(fleet, browser, home):
     inner = 100_000  # so that the tiles last until the pause
     operands = {"A": {"random": {"rows": 400, "cols": inner, "seed": 1}},
@@ -453,6 +446,12 @@ def test_a_result_runs_no_script(fleet, browser, commands, kind, text):
     browser.open(f"{commands.url}/jobs/{job}/result")  # like a user who follows the link
     assert browser.run("document.title") != "ran"
     assert len(browser.console) == 1 and "sandbox" in browser.console.pop()  # the browser logs the blocked script
+
+
+def test_product_is_shown_without_made_up_digits(fleet, browser, home):
+    job = fleet.submit_matrix([[1]], [[1234506789, 1234567.5, 5.0000001, 0.25, 2.0**60]])
+    browser.open(f"{home}/#/jobs/{job}")
+    browser.sees("1 234 506 789\t1.23457e+6\t5.00000\t0.25\t1.15292e+18", ".cells")
 
 
 def test_product_is_shown_as_a_table_or_as_a_map_with_a_movable_window(fleet, browser, home):

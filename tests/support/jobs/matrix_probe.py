@@ -35,7 +35,6 @@ class Input:
     n: int
     refs: bytes
     body: bytes
-    warning: str
     made: dict  # blobs that the intake wrote
     blobs: dict  # and those that were there
 
@@ -74,10 +73,12 @@ class Probe:
         self.process = subprocess.Popen([os.path.join(BUILD, "reader-probe")], stdin=subprocess.PIPE,
                                         stdout=subprocess.PIPE)
 
-    def ask(self, intake, parts, inline_max=4096, side_max=0, blobs=None):
+    def ask(self, intake, parts, inline_max=4096, side_max=0, blobs=None, **params):
         """(Input, None) or (None, detail). parts: (name, bytes)s; blobs: those there are, None: no blobs at all."""
         items = [(name, content) for name, content in (blobs or {}).items()] + list(parts)
-        question = struct.pack("=6I", intake, inline_max, side_max, blobs is not None, len(blobs or {}), len(parts))
+        items += [(name, value.encode()) for name, value in params.items()]
+        question = struct.pack("=7I", intake, inline_max, side_max, blobs is not None, len(blobs or {}), len(parts),
+                               len(params))
         for name, content in items:
             question += struct.pack("=2I", len(name), len(content)) + name.encode() + content
         self.process.stdin.write(question)
@@ -86,10 +87,10 @@ class Probe:
         if error:
             return None, self.read_bytes().decode(errors="replace")
         sides = struct.unpack("=QQQ", self.process.stdout.read(24))
-        refs, body, warning = self.read_bytes(), self.read_bytes(), self.read_bytes().decode()
+        refs, body = self.read_bytes(), self.read_bytes()
         (count,) = struct.unpack("=I", self.process.stdout.read(4))
         made = {self.read_bytes().decode(): self.read_bytes() for _ in range(count)}
-        return Input(*sides, refs, body, warning, made, blobs or {}), None
+        return Input(*sides, refs, body, made, blobs or {}), None
 
     def read_bytes(self):
         (length,) = struct.unpack("=I", self.process.stdout.read(4))

@@ -285,7 +285,7 @@ static inline void expect_product(const struct run *r)
 
     if (o.err)
         fail_msg("%s", o.detail);
-    assert_int_equal(o.dtype, dtype_promote(r->a->operand.dtype, r->b->operand.dtype));
+    assert_int_equal(o.dtype, operands_dtype((struct operand[]){r->a->operand, r->b->operand}));
     assert_int_equal(o.rows, r->a->operand.rows);
     assert_int_equal(o.cols, r->b->operand.cols);
     assert_true(o.progress == 1);

@@ -2,9 +2,10 @@
 /* reader_probe.c - the intakes of matrices on a pipe, for tests that know Python's json and NumPy.
  *
  * In, again and again, all uint32: intake (its row), inline_max, side_max, has_blobs, count of blobs, count of
- * parts; then the blobs that are there and the parts of the body, each as length of name, length, name, bytes.
+ * parts, count of parameters; then the blobs that are there, the parts of the body and the parameters, each as length
+ * of name, length, name, bytes.
  * The input is read with the parts whole, byte by byte, and in pieces of several sizes; the program aborts when
- * they differ. Out: uint32 error, then either the detail, or uint64 m, k, n, the refs, the body, the warning,
+ * they differ. Out: uint32 error, then either the detail, or uint64 m, k, n, the refs, the body,
  * uint32 count and the blobs that were made. Texts and bytes have a uint32 length in front.
  */
 #include <stdio.h>
@@ -21,9 +22,11 @@ struct item {
 };
 
 struct question {
-    uint32_t    intake, inline_max, side_max, has_blobs, blob_count, part_count;
-    struct item items[2 * FACE_BLOBS]; /* blobs, then parts */
+    uint32_t    intake, inline_max, side_max, has_blobs, blob_count, part_count, param_count;
+    struct item items[3 * FACE_BLOBS]; /* blobs, parts, parameters */
 };
+
+static uint32_t item_count(const struct question *q) { return q->blob_count + q->part_count + q->param_count; }
 
 struct reading {
     enum err     err;
@@ -45,6 +48,10 @@ static struct reading read_pieces(const struct question *q, size_t piece)
     for (uint32_t i = 0; i < q->blob_count; i++)
         face_put(&got.face, q->items[i].name, q->items[i].bytes, q->items[i].len);
     ctx = intake->begin(&limits, q->has_blobs ? &face : NULL);
+    for (uint32_t i = q->blob_count + q->part_count; i < item_count(q) && !got.err; i++)
+        got.err = args_set(&matrix_spec, &got.args, q->items[i].name, q->items[i].bytes, &got.why);
+    if (!got.err && intake->take_params)
+        got.err = intake->take_params(ctx, &got.args, &got.why);
     for (uint32_t i = q->blob_count; i < q->blob_count + q->part_count && !got.err; i++) {
         const struct item *part = &q->items[i];
 
@@ -64,8 +71,6 @@ static bool same_bytes(const struct buf *a, const struct buf *b)
     return a->len == b->len && (!a->len || memcmp(a->data, b->data, a->len) == 0);
 }
 
-static const char *warning_of(const struct reading *r) { return r->taken.warning ? r->taken.warning : ""; }
-
 static void expect_same(const struct reading *a, const struct reading *b, size_t piece)
 {
     bool same = a->err == b->err;
@@ -75,7 +80,7 @@ static void expect_same(const struct reading *a, const struct reading *b, size_t
     if (same && !a->err)
         same = memcmp(a->args.integer, b->args.integer, sizeof(a->args.integer)) == 0 &&
                same_bytes(&a->taken.body, &b->taken.body) && same_bytes(&a->taken.refs, &b->taken.refs) &&
-               strcmp(warning_of(a), warning_of(b)) == 0 && face_same(&a->face, &b->face);
+               face_same(&a->face, &b->face);
     if (same)
         return;
     fprintf(stderr, "pieces of %zu: error %d '%s', whole: error %d '%s'\n", piece, b->err, b->why.detail, a->err,
@@ -103,7 +108,6 @@ static void answer(const struct question *q, const struct reading *got)
         fwrite(got->args.integer, sizeof(uint64_t), MATRIX_SIDES, stdout);
         write_bytes(got->taken.refs.data, got->taken.refs.len);
         write_bytes(got->taken.body.data, got->taken.body.len);
-        write_bytes(warning_of(got), strlen(warning_of(got)));
         fwrite(&count, sizeof(count), 1, stdout);
         for (uint32_t i = q->blob_count; i < (uint32_t)got->face.count; i++) {
             write_bytes(got->face.blobs[i].name, strlen(got->face.blobs[i].name));
@@ -130,11 +134,11 @@ static char *read_bytes(uint32_t len)
 
 static bool ask(struct question *q)
 {
-    if (fread(q, 6 * sizeof(uint32_t), 1, stdin) != 1)
+    if (fread(q, 7 * sizeof(uint32_t), 1, stdin) != 1)
         return false;
-    if (q->intake > 1 || q->blob_count > FACE_BLOBS || q->part_count > FACE_BLOBS)
+    if (q->intake > 1 || q->blob_count > FACE_BLOBS || q->part_count > FACE_BLOBS || q->param_count > FACE_BLOBS)
         exit(2);
-    for (uint32_t i = 0; i < q->blob_count + q->part_count; i++) {
+    for (uint32_t i = 0; i < item_count(q); i++) {
         uint32_t lengths[2];
 
         if (fread(lengths, sizeof(lengths), 1, stdin) != 1)
@@ -162,7 +166,7 @@ int main(void)
         }
         answer(&q, &whole);
         forget(&whole);
-        for (uint32_t i = 0; i < q.blob_count + q.part_count; i++) {
+        for (uint32_t i = 0; i < item_count(&q); i++) {
             free(q.items[i].name);
             free(q.items[i].bytes);
         }

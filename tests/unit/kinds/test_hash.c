@@ -240,7 +240,7 @@ static bool read_piece(void *ctx, int64_t piece, uint64_t offset, void *out, siz
 static enum err render(void *raw, size_t len, struct buf *out, struct fault *why)
 {
     const struct rendering  *form = &hash_spec.renderings[0];
-    const struct result_face face = {raw, "", 1, piece_size, read_piece, NULL, 0};
+    const struct result_face face = {raw, "", 1, piece_size, read_piece, 0};
     void                    *stream;
     uint64_t                 size;
     enum err                 e;

@@ -430,32 +430,35 @@ static void integers__sums_may_be_wider_than_any_type_on_the_way(void **state)
     given_free(b);
 }
 
-static void floats__that_are_whole_come_from_exact_sums(void **state)
+static void floats__that_count_as_integers_give_int64_or_overflow(void **state)
 {
     struct given  *a = given_new(1, 2, DTYPE_F8, false, OPERAND_BODY, 0);
     struct given  *b = given_new(2, 1, DTYPE_F8, false, OPERAND_BLOB, 0);
     struct outcome o;
 
     (void)state;
-    a->operand.is_whole = b->operand.is_whole = true;
-    a->reals[0] = b->reals[0] = b->reals[1] = 3037000499;
-    a->reals[1] = -3037000498;
-    o = compute(&(struct run){.a = a, .b = b}); /* of products beyond 2^53 */
-    assert_int_equal(o.err, ERR_OK);
-    assert_int_equal(o.dtype, DTYPE_F8);
-    assert_true(real_at(&o, 0) == 3037000499);
-    assert_null(strstr(o.verified, "rounded"));
-    free(o.file);
-    a->reals[1] = 0; /* the sum is odd, and has 63 bits */
+    a->operand.is_integer = b->operand.is_integer = true;
+    a->reals[0] = 123456789;
+    a->reals[1] = -1;
+    b->reals[0] = 987654321;
+    b->reals[1] = 2;
     o = compute(&(struct run){.a = a, .b = b, .to_file = true});
     assert_int_equal(o.err, ERR_OK);
-    assert_true(real_at(&o, 0) == 3037000499.0 * 3037000499.0);
-    assert_non_null(strstr(o.verified, ",\"rounded\":true}"));
+    assert_int_equal(o.dtype, DTYPE_I8);
+    assert_true(whole_at(&o, 0) == 121932631112635267);
     free(o.file);
-    a->operand.is_whole = b->operand.is_whole = false;
-    a->operand.is_rounded = true; /* as it was written: not what is multiplied */
+    a->reals[0] = 3; /* small enough for the library */
     o = compute(&(struct run){.a = a, .b = b});
-    assert_non_null(strstr(o.verified, ",\"rounded\":true}"));
+    assert_true(whole_at(&o, 0) == 2962962961);
+    free(o.file);
+    a->reals[0] = 1e12;
+    expect_refusal(&(struct run){.a = a, .b = b}, ERR_OVERFLOW,
+                   "the product overflows int64 in row 0, column 0 of C; write any number with a decimal point (1.0) to "
+                   "get rounded floats");
+    b->operand.is_integer = false;
+    o = compute(&(struct run){.a = a, .b = b});
+    assert_int_equal(o.dtype, DTYPE_F8);
+    assert_true(real_at(&o, 0) == 987654321e12);
     free(o.file);
     given_free(a);
     given_free(b);
@@ -479,7 +482,7 @@ int main(void)
         cmocka_unit_test(infinities__of_the_operands_go_out_with_the_product),
         cmocka_unit_test(integers__are_exact_to_the_last_and_refused_beyond),
         cmocka_unit_test(integers__sums_may_be_wider_than_any_type_on_the_way),
-        cmocka_unit_test(floats__that_are_whole_come_from_exact_sums),
+        cmocka_unit_test(floats__that_count_as_integers_give_int64_or_overflow),
     };
 
     return cmocka_run_group_tests_name("product", tests, NULL, NULL);

@@ -115,7 +115,7 @@ static struct result *result_new(struct layout l, cell_fn *value)
     if (!is_single)
         layout_write(&l, &r->text);
     buf_reserve(&r->text, 1)[0] = 0;
-    r->face = (struct result_face){r, r->text.data, (int64_t)(down * across), size_of, read_at, NULL, 0};
+    r->face = (struct result_face){r, r->text.data, (int64_t)(down * across), size_of, read_at, 0};
     return r;
 }
 

@@ -142,7 +142,7 @@ def submit_calls(client):
         submit(415, data=body or b"x", Content_Encoding="br")
     form = {"A": ("A.csv", "1,2\n"), "B": ("B.csv", "3\n4\n")}
     client("POST", "/jobs/matrix", 202, files=form)
-    client("POST", "/jobs/matrix", 202, files={**form, "A": ("A.csv", "x,y\n,\n1,2\n")})  # with a warning
+    client("POST", "/jobs/matrix", 400, files={**form, "A": ("A.csv", "x,y\n,\n1,2\n")})
     client.contract.check_body("POST", "/jobs/matrix", "multipart/form-data", {name: form[name][1] for name in form})
 
 
@@ -171,7 +171,6 @@ def job_calls(client):
               "B": {"random": {"rows": 30, "cols": 40, "seed": 2}}}
     client.contract.check_body("POST", "/matrix_multiplication", "application/json", random)
     product = client.end(client.submit("/matrix_multiplication", "tile_m=20&tile_n=20", json.dumps(random)))
-    rounded = client.end(client.submit("/matrix_multiplication", "", b'{"A":[[9007199254740993]],"B":[[1]]}'))
     failed = client.end(client.submit("/jobs/image", "", b"no image"))
     blocked = client.submit("/jobs/command", "command=upper&deadline=3600", b"x")
     eventually(lambda: "blocked" in client("GET", "/jobs/{id}", 200, blocked).json(), what="the job is blocked")
@@ -185,7 +184,7 @@ def job_calls(client):
 
     results = client.contract.document["paths"]["/jobs/{id}/result"]["get"]["responses"]["200"]["content"]
     built_in = {"anyOf": [one for one in results["application/json"]["schema"]["anyOf"] if one]}  # without "any JSON"
-    for job, query in (digest, ""), (spun, ""), (rounded, ""), (product, "rows=0:2&cols=1:"), (product, "reduce=3"):
+    for job, query in (digest, ""), (spun, ""), (product, "rows=0:2&cols=1:"), (product, "reduce=3"):
         client.contract.validate(built_in, client("GET", "/jobs/{id}/result", 200, job, query).json())
     etag = client("GET", "/jobs/{id}/result", 200, product, headers={"Accept": "application/x-npy"}).headers["ETag"]
     for status, headers in ((206, {"Range": "bytes=0-7"}), (416, {"Range": "bytes=999999-"}),

@@ -179,7 +179,8 @@ def test_parts_that_are_no_operands_are_refused(probe):
                          (file[:-1], "part A is cut short: 2 x 3 of f4 are 24 bytes after the header"),
                          (file[:128], "part A is cut short: 2 x 3 of f4 are 24 bytes after the header"),
                          (file + b"x", "part A is too long: 2 x 3 of f4 are 24 bytes after the header"),
-                         (b"one,2,3", "part A: row 1, column 1: 'one' is not a number"),
+                         (b"one,2,3", "part A: row 1, column 1: 'one' is not a number. If these are "
+                          "names, say labels=1,auto (millrace matmul: --labels)"),
                          (to_file(a.astype(">f2"))[:-1], "part A is cut short: 2 x 3 of f2 are 12 bytes after the header"),
                          (to_file(a.astype(complex)), "part A: the numbers of the NumPy file are '<c16'; use bool, "
                           "integers of up to 64 bits, float16, float32 or float64"),

@@ -32,12 +32,13 @@ def read(probe, content, **options):
 
 PLAIN = "0.5,1.5,2.5\n3.5,4.5,5.5\n"
 GERMAN = "0,5;1,5;2,5\r\n3,5;4,5;5,5\r\n"
+HEADER = ". If these are names, say header=1,auto (millrace matmul: --header)"
+LABELS = ". If these are names, say labels=1,auto (millrace matmul: --labels)"
 
 
 @pytest.mark.parametrize("content", [
     PLAIN, PLAIN.rstrip("\n"), PLAIN.replace("\n", "\r\n"), PLAIN.replace("\n", "\r"), PLAIN + "\n\n",
-    PLAIN + "\r\n , ,\r\n",
-    PLAIN + ",,\n,,\n", PLAIN.replace("\n", ",\n"), PLAIN.replace(",", ", "), PLAIN.replace(",", "\t"),
+    PLAIN.replace("\n", ",\n"), PLAIN.replace(",", ", "), PLAIN.replace(",", "\t"),
     PLAIN.replace(",", " "), PLAIN.replace(",", "|"), "  0.5   1.5 2.5\n  3.5   4.5 5.5  \n", GERMAN,
     GERMAN.replace(";", "\t"),
     GERMAN.replace(";", " "), '"0.5","1.5","2.5"\n"3.5","4.5","5.5"\n', '"0,5","1,5","2,5"\n"3,5","4,5","5,5"\n',
@@ -46,7 +47,9 @@ GERMAN = "0,5;1,5;2,5\r\n3,5;4,5;5,5\r\n"
     "x,y,z\n" + PLAIN, '"x","y, in m","z ""3"""\n' + PLAIN, '"x\n(m)",y,z\n' + PLAIN, "sep=;\r\n" + GERMAN,
     "x;y;z\n" + GERMAN,
     "Messung 3\r\n\r\nx;y;z\r\nm;s;kg\r\n" + GERMAN, "Station;12;;\r\nx;y;z\r\n" + GERMAN, "# x 3 4\n" + PLAIN,
-    'Rohr 5" innen\n' + PLAIN, ",,\n" + PLAIN,
+    'Rohr 5" innen\n' + PLAIN, "[m],[s],[kg]\n" + PLAIN, "\n [Data]\n" + PLAIN,
+    # JSON
+    str(EXPECTED), "\r\n[\r\n  [0.5, 1.5, 2.5],\r\n  [3.5, 4.5, 5.5]\r\n]\r\n".encode("utf-16"),
     # encodings
     "\ufeff" + PLAIN, ("\ufeffx,y,z\n" + PLAIN).encode("utf-16-le"), ("\ufeff" + GERMAN).encode("utf-16-be"),
     PLAIN.encode("utf-16-le"), PLAIN.encode("utf-16-be"), ("Größe;Länge;€\r\n" + GERMAN).encode("cp1252"),
@@ -61,26 +64,26 @@ def test_every_format_gives_the_same_numbers(probe, content):
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("content, detail", [
-    ("0.5,,2.5\n3.5,4.5,5.5\n", "row 1, column 2 is empty; every field must have a number"),
+    ("0.5,,2.5\n3.5,4.5,5.5\n", "row 1, column 2 is empty; every field must have a number" + HEADER),
     ("x,y,z\n0.5,1.5,2.5\n3.5,4.5\n", "row 3, column 3 is empty; every field must have a number"),
     ("x,y,z\r\n0.5,1.5,2.5\r\n3.5,,5.5\r\n", "row 3, column 2 is empty; every field must have a number"),
-    ("x,y,z\n1,2,3\n,,\n4,5,6\n", "row 3, column 1 is empty; every field must have a number"),
+    ("x,y,z\n1,2,3\n,,\n4,5,6\n", "row 3 has no numbers; fill in its missing values, or delete it"),
     ("1\n2\n\n3\n", "row 3, column 1 is empty; every field must have a number"),
     ("x;y\n1,5;\n2,5;3,5\n", "row 2, column 2 is empty; every field must have a number"),
     ("1,2,\n3,4,5\n", "row 1, column 3 is empty; every field must have a number"),
     ("x,y,z\n1,2,\n3,4,\n", "row 2, column 3 is empty; every field must have a number"),
     ("1,2,3\n4,5,6,7\n", "row 2, column 4: the rows above have 3 columns"),
     ("1,2,3\n4,five,6\n", "row 2, column 2: 'five' is not a number"),
-    ("a,1,2\nb,3,4\n", "row 1, column 1: 'a' is not a number"),
-    ("x;y\na;1,5\nb;2,5\n", "row 2, column 1: 'a' is not a number"),
+    ("a,1,2\nb,3,4\n", "row 1, column 1: 'a' is not a number" + LABELS),
+    ("x;y\na;1,5\nb;2,5\n", "row 2, column 1: 'a' is not a number" + LABELS),
     ("1,2,3\nSum,5,6\n", "row 2, column 1: 'Sum' is not a number"),
     ("1,2,3\n4,NA,6\n", "row 2, column 2: 'NA' stands for a missing number; every field must have one"),
     ("1;2;3\n4;#DIV/0!;6\n", "row 2, column 2: '#DIV/0!' stands for a missing number; every field must have one"),
-    ("NaN 1 2\n3 4 5\n", "row 1, column 1: 'NaN' stands for a missing number; every field must have one"),
+    ("NaN 1 2\n3 4 5\n", "row 1, column 1: 'NaN' stands for a missing number; every field must have one" + HEADER),
     ("0,5;1,5\n1.234,5;2\n", "row 2, column 1: '1.234,5' may be read in two ways; write numbers without separators of "
      "thousands"),
     ('x,y\n"1,234",5.5\n', "row 2, column 1: '1,234' may be read in two ways; write numbers without separators of "
-     "thousands"),
+     "thousands" + LABELS),
     ('0,5;1.5\n', "row 1, column 2: '1.5' has another decimal mark than the numbers before it"),
     ("1,2,1e999\n", "row 1, column 3: '1e999' lies beyond the range of float64"),
     ('1,2\n3,"4\n5,6\n', "row 2, column 2: '\"4\n5,6\n' is not a number"),
@@ -88,8 +91,9 @@ def test_every_format_gives_the_same_numbers(probe, content):
     ("words alone\n", "there is no row of numbers in this text"),
     ("\n\n", "there is no row of numbers in this text"),
     ("word " * 250000, "there is no row of numbers in the first MiB"),
-    (",x,y\n0,1.5,2.5\n1,3.5,4.5\n", "row 1, column 1 is empty: without a name the column seems to number the "
-     "rows; write the table without it (pandas: index=False)"),
+    ("a\n" * 5001 + PLAIN, "more than 5000 lines at the start have no row of numbers"),
+    ("[[1, 2], [3, 4]", "byte 15: the document ends too early"),
+    ("[[1]],", "byte 5: expected nothing more, found ','"),
     ("x\n1,5\n2,5\n", "row 2: '1,5' below one name may be one number or two; write a decimal point, or a name for each "
      "column"),
     (b"\xef\xbb\xbf", "it is empty"),
@@ -110,6 +114,9 @@ def test_invalid_field_is_rejected_with_its_row_and_column(probe, content, detai
     ('"0,5","1,234"\n', [[0.5, 1.234]]),
     ("1,500\t2,250\n3,5\t4\n", [[1.5, 2.25], [3.5, 4]]),
     ("1,500;2,250\n", [[1.5, 2.25]]),
+    ("1.250;2.5\n", [[1.25, 2.5]]),
+    ("1.250,2.500\n", [[1.25, 2.5]]),
+    ("\u22121,5;2e\u22121\n", [[-1.5, 0.2]]),
     ("7", [[7]]),
 ])
 def test_comma_is_read_as_separator_or_decimal_mark(probe, content, expected):
@@ -119,14 +126,15 @@ def test_comma_is_read_as_separator_or_decimal_mark(probe, content, expected):
     assert accepted.operands()[1].tolist() == expected
 
 
-@pytest.mark.parametrize("content", ["1,500\t2,250\n300\t400\n", "45,000 -52,300\n", "a|b\n7|1,000\n"])
-def test_commas_that_could_be_thousands_separators_are_rejected(probe, content):
+@pytest.mark.parametrize("content", ["1,500\t2,250\n300\t400\n", "45,000 -52,300\n", "a|b\n7|1,000\n",
+                                     "1.250;2.500\n300;\u221245.000\n"])
+def test_marks_that_could_be_thousands_separators_are_rejected(probe, content):
     array, detail = read(probe, content)
     assert array is None and "without separators of thousands" in detail
 
 
 @pytest.mark.parametrize("number", [
-    "\u22121", "\u20131", "5%", "(1)", "1.0D+00", "$5", "5\u20ac", "\u00a35", "USD5", "1/2", "0x1F", "1_000",
+    "\u20131", "5%", "(1)", "1.0D+00", "$5", "5\u20ac", "\u00a35", "USD5", "1/2", "0x1F", "1_000",
     "1+2j", "1.5kg", "<0.01", '="1"', "[1]", "\uff11", "\u0661", "\u00bd", "\u200e1", "1e", "TRUE", "-nan",
     "-Infinity", "<NA>", "1.#INF", "np.float64(1.5)", "5k", "2j", "5EUR", "0xFF",
     pytest.param("9" * 5000, id="long")])
@@ -140,14 +148,15 @@ def test_first_row_of_unsupported_numbers_is_not_skipped_as_a_header(probe, numb
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("content, words", [
-    ("5%\n3\n4\n", "'5%' is not a number; write it as a plain one, or begin the row with '# ' if it has names"),
+    ("5%\n3\n4\n", "'5%' is not a number" + HEADER),
     ("1.0D+00 2.0D+00 3.0D+00\n" + PLAIN, "row 1, column 1"),
-    ("\u22121,2,3,4\n" + PLAIN, "row 1, column 1"),
+    ("\u20131,2,3,4\n" + PLAIN, "row 1, column 1"),
     ("\u20131;\u20ac2;\u00a33\r\n".encode("cp1252") + GERMAN.encode(), "row 1, column 1"),
-    ("0,1,2\n" + PLAIN, "pandas: header=False"),
-    ('"V1" "V2"\n"1" 0.5 1.5\n"2" 3.5 4.5\n', "R: row.names=FALSE"),
-    ('"x"\n"1" 0.5\n"2" 3.5\n', "R: row.names=FALSE"),
-    ("     a    b\n0  0.5  1.5\n1  3.5  4.5\n", "column 1 has no name and seems to number the rows")])
+    ("0,1,2\n" + PLAIN, "header=1,auto"),
+    ('"V1" "V2"\n"1" 0.5 1.5\n"2" 3.5 4.5\n', "labels=1,auto"),
+    ('"x"\n"1" 0.5\n"2" 3.5\n', "labels=1,auto"),
+    ("     a    b\n0  0.5  1.5\n1  3.5  4.5\n", "labels=1,auto"),
+    (",x,y\n0,1.5,2.5\n1,3.5,4.5\n", "labels=1,auto")])
 def test_ambiguous_header_is_rejected(probe, content, words):
     array, detail = read(probe, content)
     assert array is None and words in detail
@@ -163,7 +172,7 @@ def test_names_and_titles_may_have_digits(probe, above):
     assert array is not None and array.tolist() == EXPECTED, detail
 
 
-@pytest.mark.parametrize("content", ["0,1,2\n3,4,5\n", "0.0,1,2\n" + PLAIN, "a,b,c\n0,1,2\n" + PLAIN,
+@pytest.mark.parametrize("content", ["1,2,3\n4,5,6\n", "a,b,c\n0,1,2\n" + PLAIN,
                                      "My data\n1 0 0\n0 1 0\n", "# x\n1 0 0\n2 1 0\n", "n a b\n1 0 0\n2 1 0\n"])
 def test_consecutive_integers_can_be_data(probe, content):
     array, detail = read(probe, content)

@@ -42,36 +42,27 @@ def test_product_is_returned_as_csv_or_tsv(fleet, accept, expected):
 
 
 @pytest.mark.parametrize("a, b", [
-    ([[9007199254740993]], [[1]]),  # 2^53 + 1
-    ([[1]], [[-9007199254740993]]),
-    ([[3037000499]], [[3037000499]]),
-    ([[9223372036854775807]], [[2]]),
-    ([[10**30]], [[10**30 + 1]]),
-    ([[94906267, 1]], [[94906267], [2]]),
-])
-def test_integers_beyond_float64_are_flagged_as_rounded(fleet, a, b):
-    answer = multiply(fleet, a, b)
-    assert answer["rounded"] is True
-    exact = sum(x * y[0] for x, y in zip(a[0], b))
-    assert answer["C"] == [[pytest.approx(exact, rel=1e-15)]]
-
-
-@pytest.mark.parametrize("a, b", [
-    ([[9007199254740992]], [[1]]),
-    ([[2**62]], [[2]]),
+    ([[400, 1]], [[250], [0]]),  # not 1e+05
+    ([[123456789, 1]], [[987654321], [2]]),
     ([[3037000499, -3037000498]], [[3037000499], [3037000499]]),  # products are beyond 2^53, their sum is not
     ([[1e300]], [[1]]),
-    ([[0.1]], [[3]]),
-    ([[123456789012345678.5]], [[1]]),  # written as a float
+    ([[123456789.0]], [[987654321]]),  # written as a float
 ])
-def test_exact_and_float_products_are_not_flagged(fleet, a, b):
-    answer = multiply(fleet, a, b)
-    assert answer == {"C": [[sum(x * y[0] for x, y in zip(a[0], b))]]}
+def test_product_is_that_of_pythons_integers_and_floats(fleet, a, b):
+    assert repr(multiply(fleet, a, b)) == repr({"C": [[sum(x * y[0] for x, y in zip(a[0], b))]]})
 
 
-def test_tiled_products_beyond_2_to_the_53_are_flagged_as_rounded(fleet):
-    assert multiply(fleet, [[3037000499], [1]], [[3037000499]], tile_m="1&tile_n=1")["rounded"] is True
-    assert multiply(fleet, [[3], [1]], [[5]], tile_m="1&tile_n=1") == {"C": [[15], [5]]}
+def test_tiles_of_integers_in_blobs_are_exact(fleet):
+    tables = {"A": b"3037000499\n1\n" * 70000, "B": b"3037000499\n"}
+    job = fleet.call("POST", "/matrix_multiplication?tile_m=70001&tile_n=1", files=tables).json()["id"]
+    assert fleet.wait_end(job)["tiles"]["done"] == 2
+    assert fleet.result(job).json() == {"C": [[3037000499**2], [3037000499]] * 70000}
+
+
+def test_product_of_integers_beyond_int64_fails(fleet):
+    job = fleet.call("POST", "/matrix_multiplication", json={"A": [[2**62]], "B": [[2]]}).json()["id"]
+    error = fleet.wait_end(job)["error"]
+    assert error["code"] == "overflow" and "(1.0)" in error["detail"]
 
 
 # ---- the client --------------------------------------------------------------------------
@@ -83,7 +74,7 @@ def _client(fleet):
 
 
 def test_matmul_reads_and_writes_tables(client, tmp_path):
-    (tmp_path / "sizes.csv").write_bytes("\ufeffBreite;Höhe\r\n0,5;1,5\r\n2,5;3,5\r\n;\r\n".encode())
+    (tmp_path / "sizes.csv").write_bytes("\ufeffBreite;Höhe\r\n0,5;1,5\r\n2,5;3,5\r\n".encode())
     (tmp_path / "factors.tsv").write_bytes("1\t0\r\n0\t2\r\n".encode("utf-16"))
     for name, content in (("c.csv", "0.5,3\n2.5,7\n"), ("C.TSV", "0.5\t3\n2.5\t7\n")):
         client.run("matmul", tmp_path / "sizes.csv", tmp_path / "factors.tsv", "-o", tmp_path / name)
@@ -115,60 +106,24 @@ def test_table_error_is_printed_as_one_line(client, tmp_path):
     assert "part A: row 2, column 2: 'Gr" in refused.stderr and "is not a number" in refused.stderr
 
 
-# ---- warnings about tables -----------------------------------------------------------------
+# ---- header= and labels= -------------------------------------------------------------------
 
-YEARS = {"A": b"2021,2022\n1.5,2.5\n0.25,0.5\n", "B": b"1\n0\n"}
-WARNING = "part A: row 1 (2021, 2022) was read as the first row of the matrix"
-
-
-def send(fleet, parts, key=None, **params):
-    answer = fleet.call("POST", "/matrix_multiplication", files=parts, params=params, headers={"Idempotency-Key": key})
-    assert answer.status_code == 202, answer.text
-    return answer.json()
+YEARS = {"A": b"2021,2022\n1.5,2.5\n0.25,0.5\n", "B": b"one,1\ntwo,0\n"}
 
 
-@pytest.mark.parametrize("params, rows", [({}, 0), ({"deadline": 600}, 0), ({"tile_m": 2, "tile_n": 1}, 0),
-                                          ({"tile_m": 50000, "tile_n": 1}, 100000)],
-                         ids=["bundle", "message", "tiles", "blob"])
-def test_warning_is_in_the_answer_and_the_record(fleet, params, rows):
-    fleet.await_bundles()
-    answer = send(fleet, {**YEARS, "A": YEARS["A"] + b"0.5,1.5\n" * rows}, **params)
-    assert answer["warning"].startswith(WARNING)
-    record = fleet.wait_end(answer["id"])
-    assert record["warning"] == answer["warning"]
-    assert ("tiles" in record) == ("tile_m" in params)
-    assert params or "params" not in record  # the record of a bundled job has none
-    assert fleet.result(answer["id"]).json()["C"] == [[2021], [1.5], [0.25]] + [[0.5]] * rows
-
-
-def test_repeat_has_the_warning_of_its_own_table(fleet):
-    """The key's digest lacks the warning, so a repeat also matches what an earlier release has accepted."""
-    as_data = {**YEARS, "A": YEARS["A"].replace(b"2021", b"2021.0")}
-    first = send(fleet, as_data, "years")
-    assert "warning" not in first and "warning" not in fleet.wait_end(first["id"])
-    again = send(fleet, YEARS, "years")
-    assert again["id"] == first["id"] and again["warning"].startswith(WARNING)
-    first = send(fleet, YEARS, reuse=1)
-    assert fleet.wait_end(first["id"])["warning"] == first["warning"]
-    again = send(fleet, YEARS, reuse=1)
-    assert (again["id"], again["reused"], again["warning"]) == (first["id"], True, first["warning"])
-
-
-def test_command_prints_the_warning_once(client, fleet, tmp_path):
+def test_command_refuses_a_doubtful_table_until_it_is_told(client, tmp_path):
     for name, content in YEARS.items():
         (tmp_path / name).write_bytes(content)
-    done = client.run("matmul", tmp_path / "A", tmp_path / "B", "-o", tmp_path / "c.csv")
-    assert done.stderr.startswith("millrace: warning: " + WARNING) and done.stderr.count("\n") == 1
-    assert (tmp_path / "c.csv").read_text() == "2021\n1.5\n0.25\n"
-    assert WARNING in client.run("result", "-w", send(fleet, YEARS)["id"]).stderr
+    words = "matmul", tmp_path / "A", tmp_path / "B", "-o", tmp_path / "c.csv"
+    assert "part A: row 1 (2021, 2022) looks like the names" in client.run(*words, status=REFUSED).stderr
+    assert not client.run(*words, "--header", "1,auto", "--labels", "0,1").stderr
+    assert (tmp_path / "c.csv").read_text() == "1.5\n0.25\n"
 
 
-def test_python_warns_once_at_the_callers_line(fleet):
+def test_python_refuses_a_doubtful_table_until_it_is_told(fleet):
     with millrace.Client(fleet.gateways[0].url) as python:
-        with pytest.warns(RuntimeWarning) as seen:
-            job = python.submit("matrix", YEARS)
-            assert len(seen) == 1
-            assert job.wait().array().shape == (3, 1)
-        assert len(seen) == 1 and WARNING in str(seen[0].message) and seen[0].filename == __file__
-        with pytest.warns(RuntimeWarning, match="looks like column names"):
-            python.job(job.id).array()
+        with pytest.raises(millrace.Refused, match="header=1,auto"):
+            python.submit("matrix", YEARS)
+        assert python.submit("matrix", YEARS, header=0, labels="0,1").array().tolist() == [[2021], [1.5], [0.25]]
+        with pytest.raises(millrace.Refused, match="only for tables"):
+            python.submit("matrix", {"A": [[1], [2]], "B": [[3]]}, header=1)
