@@ -9,6 +9,7 @@
 
 #include "api/http/http.h"
 #include "api/queues.h"
+#include "api/store_clock.h"
 #include "common/broker/broker.h"
 #include "common/config.h"
 #include "common/metrics.h"
@@ -31,6 +32,7 @@ struct gateway {
     bool                is_closing;              /* its time is over: requests in progress start no further work */
 
     struct store      *store;
+    struct store_clock clock;   /* queue/bundler.c sets it */
     struct store      *replica; /* NULL without MILLRACE_REDIS_READ_URL */
     struct broker     *broker;
     struct blob_store *blobs; /* NULL without MILLRACE_BLOB_DIR */

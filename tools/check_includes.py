@@ -28,7 +28,7 @@ LAYERS = {
         "objects/",
         "auth/",
         "reply/",
-        "gateway queues",
+        "gateway queues store_clock",
         "http/",
         "*",
     ],

@@ -14,7 +14,6 @@
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/reply/record_json.h"
-#include "common/clock.h"
 #include "common/log.h"
 
 #define RECORD_END "}\n" /* of what record_to_json writes */
@@ -64,8 +63,8 @@ static void answer_reply(struct request *r, const struct store_reply *reply)
     const struct record   *record = reply->record;
     struct waiting_answer *a;
 
-    if ((record->state != JOB_PENDING && record->state != JOB_RETRYING) || record->queued_ms > wall_ms() ||
-        *record->waits) {
+    if ((record->state != JOB_PENDING && record->state != JOB_RETRYING) ||
+        record->queued_ms > store_clock_now(&request_gateway(r)->clock) || *record->waits) {
         answer_record(r, 200, record);
         return;
     }

@@ -71,6 +71,8 @@ struct bundler {
     char            codes[KIND_COUNT];   /* from lua/fleet/readers.lua */
     bool            takes_large;         /* likewise */
     size_t          bytes_in_flight;     /* of all bundles */
+    int             polls;               /* in flight */
+    int64_t         asked_ms;            /* mono: of the oldest of them, or earlier */
     int64_t         polled_ms;           /* mono; 0: nothing yet */
     int64_t         offset_ms;           /* the store's clock minus the monotonic clock */
     int64_t      claimed_ms[KIND_COUNT]; /* mono: of the last STORE_BUNDLES_UNREAD; 0: none since bundles were read */
@@ -82,12 +84,14 @@ static void on_readers(void *ctx, const struct store_reply *reply)
 {
     struct bundler *b = ctx;
 
+    b->polls--;
     if (reply->answer != STORE_OK || reply->data_len != KIND_COUNT) {
         b->polled_ms = 0;
         return;
     }
     b->polled_ms = mono_ms();
     b->offset_ms = reply->now_ms - b->polled_ms;
+    store_clock_set(&b->gw->clock, reply->now_ms, b->polled_ms - b->asked_ms);
     b->takes_large = reply->takes_large;
     memcpy(b->codes, reply->data, KIND_COUNT);
     for (int i = 0; i < KIND_COUNT; i++) {
@@ -104,8 +108,11 @@ void bundler_poll(struct bundler *b)
 
     for (int i = 0; i < KIND_COUNT; i++)
         names[i] = kinds[i]->name;
-    if (store_is_up(b->gw->store))
-        store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
+    if (!store_is_up(b->gw->store))
+        return;
+    if (!b->polls++)
+        b->asked_ms = mono_ms();
+    store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
 
 static void on_poll(uv_timer_t *timer) { bundler_poll(timer->data); }

@@ -21,7 +21,6 @@
 #include "api/gateway.h"
 #include "api/queue/lane_router.h"
 #include "api/queue/placement.h"
-#include "common/clock.h"
 #include "common/faultpoint.h"
 #include "common/job/retry.h"
 #include "common/ticker.h"
@@ -43,9 +42,9 @@ struct held { /* a message from millrace.due that is not acked yet */
 };
 
 /* Returns how long the message must wait. For a job with `after` that is its age, so the checks back off. */
-static int64_t remaining_ms(const struct msg *m)
+static int64_t remaining_ms(const struct gateway *gw, const struct msg *m)
 {
-    int64_t now_ms = wall_ms(), age_ms = now_ms - m->created_ms;
+    int64_t now_ms = store_clock_now(&gw->clock), age_ms = now_ms - m->created_ms;
 
     if (m->options[JOB_OPTION_after])
         return age_ms > HELD_MS ? age_ms : HELD_MS;
@@ -55,7 +54,7 @@ static int64_t remaining_ms(const struct msg *m)
 /* Returns false, and publishes nothing, if the job may start. */
 static bool delay(struct gateway *gw, struct msg *m, broker_publish_fn *done, void *ctx)
 {
-    int64_t wait_ms = remaining_ms(m), grace_ms = gw->settings.retention_s * 1000;
+    int64_t wait_ms = remaining_ms(gw, m), grace_ms = gw->settings.retention_s * 1000;
 
     if (*m->refs && wait_ms > grace_ms / 2) /* if Redis loses data, return before sweeps resume */
         wait_ms = grace_ms / 2;
@@ -180,7 +179,7 @@ static void on_checked(void *ctx, const struct store_reply *reply)
         settle(h);
     else if (reply->answer == STORE_OK)
         forward(h, reply->epoch);
-    else if (remaining_ms(h->taken->msg) > 0)
+    else if (remaining_ms(h->gw, h->taken->msg) > 0)
         forward(h, h->taken->msg->epoch); /* the store is down, but the job is not due yet */
     else
         ticker_after(&h->ticker, RETRY_MS, check);
@@ -190,7 +189,7 @@ static void check(void *ctx)
 {
     struct held    *h = ctx;
     struct gateway *gw = h->gw;
-    int64_t         left_ms = remaining_ms(h->taken->msg);
+    int64_t         left_ms = remaining_ms(gw, h->taken->msg);
 
     if (left_ms > 0 && left_ms < HELD_MS)
         ticker_after(&h->ticker, left_ms, check);

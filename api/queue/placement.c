@@ -14,7 +14,6 @@
 #include "api/gateway.h"
 #include "api/queue/lane_router.h"
 #include "common/amount.h"
-#include "common/clock.h"
 #include "common/faultpoint.h"
 
 #define KEY_SPREAD_MS 300000 /* by then every gateway has read a new key; a kubelet may take two minutes */
@@ -215,7 +214,8 @@ static bool is_stranded(const struct gateway *gw, const struct msg *m, struct fa
     const char        *sender = m->options[JOB_OPTION_sender];
     const struct pool *own = pools_find(&gw->pools, *m->pool ? m->pool : POOL_DEFAULT);
 
-    if (!sender || (!gw->auth && !gw->senders) || key_of(gw, m) || wall_ms() - m->created_ms < KEY_SPREAD_MS)
+    if (!sender || (!gw->auth && !gw->senders) || key_of(gw, m) ||
+        store_clock_now(&gw->clock) - m->created_ms < KEY_SPREAD_MS)
         return false;
     if (m->options[JOB_OPTION_pool] || !own || fits(own, m, JOB_OPTION_memory) ||
         !choose(&gw->pools, NULL, m, JOB_OPTION_memory))

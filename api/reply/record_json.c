@@ -36,9 +36,8 @@ static void put_text(struct buf *out, const char *name, const char *value)
 
 /* Time spent waiting before the last claim, and running since; it goes on
  * counting while the state lasts. */
-static void put_durations(struct buf *out, const struct record *r)
+static void put_durations(struct buf *out, const struct record *r, int64_t now)
 {
-    int64_t now = wall_ms();
     bool    is_over = job_state_is_terminal(r->state);
     int64_t wait_end = r->started_ms ? r->started_ms : is_over ? r->finished_ms : now;
     int64_t run_end = is_over ? r->finished_ms : now;
@@ -86,7 +85,7 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     json_put_time(out, "deadline", r->deadline_ms);
     if (r->state == JOB_RETRYING)
         json_put_time(out, "next_attempt_at", r->next_attempt_ms);
-    put_durations(out, r);
+    put_durations(out, r, store_clock_now(&gw->clock));
     put_text(out, "worker", r->worker);
     buf_printf(out, ",\"progress\":%.4g", r->state == JOB_COMPLETED ? 1.0 : r->progress);
     if (r->error_code && *r->error_code)

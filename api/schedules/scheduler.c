@@ -26,10 +26,12 @@
 #define PERIOD_MS 500
 #define BATCH "16"
 #define MS_BYTES 24
+#define STEP_MS 5000 /* a smaller step of the clock is ignored */
 
 struct scheduler {
     struct gateway *gw;
     struct ticker   ticker;
+    int64_t         offset_ms; /* Redis' clock minus the monotonic one, when the due times were checked; 0: never */
 };
 
 struct turn {
@@ -225,7 +227,7 @@ static void run_due(struct gateway *gw, const struct store_item *item)
     snprintf(t->key, sizeof t->key, "schedule:%s:%lld", t->id, (long long)t->due_ms);
     if (!t->schedule)
         turn_fail(t, &why); /* created by a newer gateway */
-    else if (!schedule_should_run(t->schedule, t->due_ms, wall_ms(), &t->next_ms))
+    else if (!schedule_should_run(t->schedule, t->due_ms, store_clock_now(&gw->clock), &t->next_ms))
         end_due(t, "", "no gateway was there");
     else
         turn_begin(t);
@@ -240,15 +242,46 @@ static void on_reserved(void *ctx, const struct store_reply *reply)
         run_due(s->gw, &reply->items[i]);
 }
 
+/* A due time that was computed before the clock was set back may be later than the schedule's next one. */
+static void advance(struct gateway *gw, const struct store_item *item)
+{
+    struct turn *t = turn_new(gw, item, &(struct fault){0});
+    int64_t      next_ms = t->schedule ? schedule_next(t->schedule, store_clock_now(&gw->clock)) : -1;
+    char         was[MS_BYTES], due[MS_BYTES];
+
+    snprintf(was, sizeof was, "%lld", (long long)t->due_ms);
+    snprintf(due, sizeof due, "%lld", (long long)next_ms);
+    if (next_ms >= 0 && next_ms < t->due_ms)
+        store_schedule(gw->store, (const char *const[]){"advance", t->id, was, due, NULL}, NULL, NULL);
+    turn_free(t);
+}
+
+static void on_listed(void *ctx, const struct store_reply *reply)
+{
+    struct scheduler *s = ctx;
+
+    if (reply->answer != STORE_OK)
+        s->offset_ms = 0;
+    ticker_done(&s->ticker);
+    for (size_t i = 0; reply->answer == STORE_OK && !s->ticker.is_closed && i < reply->item_count; i++)
+        advance(s->gw, &reply->items[i]);
+}
+
 static void on_timer(void *ctx)
 {
     struct scheduler *s = ctx;
+    int64_t           offset_ms = store_clock_now(&s->gw->clock) - mono_ms();
 
     if (s->gw->is_stopping || !store_is_up(s->gw->store))
         return;
     backup_update(s->gw->backup);
     s->ticker.is_busy = true;
-    store_schedule(s->gw->store, (const char *const[]){"take", BATCH, NULL}, on_reserved, s);
+    if (llabs(offset_ms - s->offset_ms) > STEP_MS) {
+        s->offset_ms = offset_ms;
+        store_schedule(s->gw->store, (const char *const[]){"list", NULL}, on_listed, s);
+    } else {
+        store_schedule(s->gw->store, (const char *const[]){"take", BATCH, NULL}, on_reserved, s);
+    }
 }
 
 void scheduler_start(struct gateway *gw)

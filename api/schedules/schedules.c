@@ -14,7 +14,6 @@
 #include "api/schedules/schedule.h"
 #include "api/schedules/scheduler.h"
 #include "api/submit/submit.h"
-#include "common/clock.h"
 #include "common/log.h"
 #include "common/textfile.h"
 
@@ -109,6 +108,8 @@ struct post {
     char             id[JOB_ID_BYTES], key[IDEMPOTENCY_BYTES];
 };
 
+static int64_t now_ms(const struct request *r) { return store_clock_now(&request_gateway(r)->clock); }
+
 static const char *sender_of(const struct request *r) { return request_caller(r)->name ? request_caller(r)->name : ""; }
 
 static void post_start(struct request *r) { request_set_state(r, xcalloc(1, sizeof(struct post))); }
@@ -165,7 +166,7 @@ static void on_quota(void *ctx, const struct denial *denial)
         quota_refuse(r, denial);
         return;
     }
-    snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, wall_ms()));
+    snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, now_ms(r)));
     store_schedule(store_held_until_sent(request_gateway(r)->store),
                    (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
                    on_created, r);
@@ -191,7 +192,7 @@ static void check_new(struct request *r)
     struct job_spec    job;
     struct fault       why;
 
-    if (schedule_check(p->schedule, wall_ms(), &why) || schedule_job(p->schedule, &job, &why)) {
+    if (schedule_check(p->schedule, now_ms(r), &why) || schedule_job(p->schedule, &job, &why)) {
         request_fail_why(r, &why);
     } else {
         job.is_check = true;
@@ -309,7 +310,7 @@ static void resume(void *ctx, const struct store_reply *reply)
     if (schedule_load(fields, &s, &why)) {
         request_fail_why(r, &why);
     } else {
-        snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, wall_ms()));
+        snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, now_ms(r)));
         store_schedule(store_held(request_gateway(r)->store),
                        (const char *const[]){"resume", request_segment(r), due, NULL}, on_changed, r);
     }

@@ -17,7 +17,6 @@
 #include "api/queue/placement.h"
 #include "api/submit/result_files.h"
 #include "common/checksum.h"
-#include "common/clock.h"
 #include "kinds/command/spec/in_place.h"
 #include "kinds/unknown.h"
 
@@ -237,7 +236,7 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     job_copy_new(m->copy);
     strcpy(m->kind, s->kind->name);
     strcpy(m->content_type, "application/octet-stream");
-    m->created_ms = wall_ms();
+    m->created_ms = store_clock_now(&s->gw->clock);
     m->deadline_ms = deadline < 0 ? 0 : m->created_ms + deadline * 1000;
     m->attempts_max = attempts >= 0 ? attempts : is_in_place(s) ? 1 : 0; /* a retry would repeat side effects */
     memcpy(m->group, s->group, sizeof m->group);

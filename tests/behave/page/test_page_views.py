@@ -502,14 +502,15 @@ def test_utilisation_band_counts_a_shared_slot_once(fleet, browser, home):
     })()"""
     try:
         for name in names:
-            store.set(f"worker:{name}", json.dumps(worker | {"id": name, "host": name}), ex=120)
-            store.set(f"slots:{name}", json.dumps(jobs), ex=120)
+            store.set(f"worker:{name}", json.dumps(worker | {"id": name, "host": name}))
+            store.set(f"slots:{name}", json.dumps(jobs))
             store.zadd("workers", {name: float("inf")})
         browser.open(f"{home}/#/running")
         eventually(lambda: browser.run(is_half_full), deadline=20)
     finally:
         browser.open("about:blank")  # or the page would ask how these jobs have ended
         store.zrem("workers", *names)
+        store.delete(*(f"{key}:{name}" for key in ("worker", "slots") for name in names))
 
 
 def test_group_is_shown_as_a_map_of_its_jobs(fleet, browser, home):

@@ -29,7 +29,7 @@ local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY H
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
     'ZREMRANGEBYSCORE ZREVRANGE ZREVRANK ZSCAN ZSCORE'
 -- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).
-local SETTLING_MS = 7000 -- also in store.h and schedule.lua
+local SETTLING_MS = 7000 -- also in store.h, schedule.lua and rewind.lua
 local GAPS_MAX, GAPS_KEPT_MS = 5, 86400000
 local HISTORY_MS = 10000 -- the id of an entry of history:10 is up to this much older than the entry
 local CHANNELS = 'millrace:ended millrace:group millrace:outbox'

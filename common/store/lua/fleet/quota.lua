@@ -31,11 +31,12 @@ local now, now_us = clock()
 if verb == 'rate' then
     local key, window = 'quota:rate:' .. sender, ARGV[5] * 1000
     local each = window / ARGV[4]
-    local debt = math.min(window, math.max(0, (tonumber(call('GET', key)) or 0) - now_us))
+    local stored = (tonumber(call('GET', key)) or 0) - now_us -- more than a window if the clock was set back
+    local debt = math.min(window, math.max(0, stored))
     local free = math.floor((window - debt + 0.5) / each) -- the stored time is rounded
     local allowed = math.min(free, tonumber(ARGV[6]))
     debt = debt + allowed * each
-    if allowed > 0 then
+    if allowed > 0 or stored > window then
         call('SET', key, string.format('%.0f', now_us + debt), 'PX', ARGV[5])
     end
     return {'ok', string.format('%d %d %d', allowed, free - allowed, math.max(0, debt + each - window) / 1000)}

@@ -1,9 +1,11 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
+-- uses: rewind
 -- settled(epoch, name): a gateway's heartbeat. Returns later during the first seconds of an epoch, while a gateway or
 -- worker of the previous epoch has sent no heartbeat in this one: it may still have to replay its ring. Otherwise ok.
 local ALIVE_MS, KEPT_MS = 5000, 3600000
 local now = clock()
+rewind(now) -- a gateway that waits here does not call overdue.lua
 call('ZADD', 'work:gateways', now, ARGV[2])
 call('PEXPIRE', 'work:gateways', KEPT_MS)
 if call('EXISTS', 'settling') == 0 then

@@ -10,6 +10,7 @@
 --                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached
 --   adopt, id, needs          adds `needs` to a schedule made by release 0.2.0
 --   get, id;  pause, id;  resume, id, due;  forget, id
+--   advance, id, was, due     moves the next due time from `was` to `due`, unless it has changed or `due` is past
 --   list                      all schedules, the next due first
 --   take, count               reserves up to `count` due schedules for HELD_MS, and updates `recent` of some others
 --   begin, id, turn           for overlap=skip, before a submit with the Idempotency-Key `turn`. Returns ok alone;
@@ -295,6 +296,10 @@ elseif verb == 'pause' then
 elseif verb == 'resume' then
     if call('HDEL', key, 'paused') == 1 then
         set_due(ARGV[4])
+    end
+elseif verb == 'advance' then
+    if call('HGET', key, 'due') == ARGV[4] and tonumber(ARGV[5]) > now and call('HEXISTS', key, 'paused') == 0 then
+        set_due(ARGV[5])
     end
 elseif verb == 'forget' then
     add(id)

@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: evicted eviction fetched pulled_jobs rare removed
+-- uses: evicted eviction fetched pulled_jobs rare removed rewind
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
 -- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
 -- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is nearly full, so
@@ -8,6 +8,7 @@
 -- fetched_max: byte limit of all fetched results. Returns ok, with 1 if another call is worthwhile at once.
 local LATE_JOBS, OUTBOX_BYTES = 1000, 26214400
 local now = clock()
+rewind(now)
 
 local function republish_late(kind, queue)
     local index = 'ix:' .. queue

@@ -151,7 +151,7 @@ def test_deadlines_and_dependencies_in_a_pool_without_workers(fleet):
 @pytest.mark.not_core
 def test_an_overdue_retry_is_published_although_another_gateway_leads(fleet):
     store = fleet.servers.store()
-    store.set("leader", "an older gateway", ex=600)
+    store.set("leader", "an older gateway")
     job = accepted(fleet, "true", pool="arm")
     purge(fleet.servers, "run-arm")
     store.set(f"in:{job}", store.hget(f"job:{job}", "message"))
