@@ -175,6 +175,8 @@ enum err request_each_variable(const struct request *r, query_param_fn *fn, void
 
     if (!header)
         return fault_set(why, ERR_PARAM, "set=- needs the header Millrace-Set; if you sent it, a proxy has removed it");
+    if (strstr(header, "%00"))
+        return fault_set(why, ERR_PARAM, "Millrace-Set has a NUL, which no variable may have; the text %%00 is %%2500");
     rest = pairs = xstrdup(header);
     for (char *pair; !e && (pair = strsep(&rest, "&"));) {
         (void)http_unescape(pair);

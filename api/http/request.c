@@ -579,6 +579,9 @@ enum err request_each_query(struct request *r,
     for (size_t at = 0; !e && target_next_param(&r->link->query, &at, &param);) {
         const char *value = param.value ? param.value : "";
 
+        if (param.has_nul)
+            return fault_set(why, ERR_PARAM, "%.60s has a NUL, which no parameter may have; the text %%00 is %%2500",
+                             param.name);
         e = check_text(param.name, value, why);
         if (!e)
             e = fn(ctx, param.name, value, why);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* target.c - keeps the parameters in one buffer. Each is a mark, the name and a NUL; after HAS_VALUE, also the value
- * and a NUL. */
+/* target.c - keeps the parameters in one buffer. Each is a mark, the name and a NUL; unless that is NO_VALUE, also
+ * the value and a NUL. */
 #include "api/http/target.h"
 
 #include <string.h>
@@ -8,6 +8,7 @@
 #include "api/http/http.h"
 
 #define HAS_VALUE "="
+#define HAS_NUL "0" /* a value with %00 */
 #define NO_VALUE "&"
 
 /* Changes text. */
@@ -27,7 +28,7 @@ void target_take_query(char *target, struct buf *list)
     for (char *rest = mark + 1; rest && *rest;) {
         char *value = strsep(&rest, "&"), *name = strsep(&value, "=");
 
-        buf_append(list, value ? HAS_VALUE : NO_VALUE, 1);
+        buf_append(list, !value ? NO_VALUE : strstr(value, "%00") ? HAS_NUL : HAS_VALUE, 1);
         put_unescaped(list, name);
         if (value)
             put_unescaped(list, value);
@@ -41,7 +42,8 @@ bool target_next_param(const struct buf *list, size_t *at, struct target_param *
 
     if (*at == list->len)
         return false;
-    has_value = list->data[(*at)++] == *HAS_VALUE;
+    out->has_nul = list->data[*at] == *HAS_NUL;
+    has_value = list->data[(*at)++] != *NO_VALUE;
     out->name = list->data + *at;
     *at += strlen(out->name) + 1;
     out->value = has_value ? list->data + *at : NULL;

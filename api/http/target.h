@@ -14,6 +14,7 @@
 
 struct target_param {
     const char *name, *value; /* borrowed from the list. value NULL: there was no '=' */
+    bool        has_nul;      /* the value had an escaped NUL, which stays the text %00 */
 };
 
 /* Appends the parameters of target to list, unescaped, and ends target after its '?'. */

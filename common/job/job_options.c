@@ -15,7 +15,8 @@
 
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 #define DIGITS_MAX 18
-#define SHOWN_MAX 40 /* bytes of a refused value quoted in the error */
+#define LEVELS_MAX 32 /* of an object; answers repeat it, and many readers of JSON fail on deep ones */
+#define SHOWN_MAX 40  /* bytes of a refused value quoted in the error */
 
 const struct job_option_row job_options[JOB_OPTION_COUNT] = {
 #define TEXT(row, at_most, text) {.name = #row, .least = 1, .most = at_most, .help = text},
@@ -122,6 +123,26 @@ enum err job_option_check(enum job_option option, const char *value, struct faul
     return text_check(row->name, value, (size_t)row->most, "", why);
 }
 
+/* Only for new jobs: a stored message keeps what an earlier release has accepted. json is valid. */
+static enum err check_levels(const char *name, const char *json, struct fault *why)
+{
+    bool is_quoted = false;
+    int  level = 0;
+
+    for (const char *at = json; *at && level <= LEVELS_MAX; at++) {
+        if (*at == '\\')
+            at++;
+        else if (*at == '"')
+            is_quoted = !is_quoted;
+        else if (!is_quoted)
+            level += (*at == '[' || *at == '{') - (*at == ']' || *at == '}');
+    }
+    if (level > LEVELS_MAX)
+        return fault_set(why, ERR_PARAM, "%s is nested more than %d deep; flatten it, or send it as the job's input",
+                         name, LEVELS_MAX);
+    return ERR_OK;
+}
+
 enum err job_option_read(enum job_option option, char **value, struct fault *why)
 {
     const struct job_option_row *row = &job_options[option];
@@ -130,8 +151,11 @@ enum err job_option_read(enum job_option option, char **value, struct fault *why
 
     if (option == JOB_OPTION_replaces)
         job_id_lower(*value);
-    if (!row->is_number)
-        return job_option_check(option, *value, why);
+    if (!row->is_number) {
+        enum err e = job_option_check(option, *value, why);
+
+        return e || !row->is_object ? e : check_levels(row->name, *value, why);
+    }
     if (row->is_time)
         number = wall_parse(*value);
     else if (!amount_read(*value, units[option], &number))

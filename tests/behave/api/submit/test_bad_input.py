@@ -340,6 +340,24 @@ def test_an_escaped_nul_cuts_nothing_short(fleet):
     refused(fleet.call("GET", "/healthz%00zz"), 404, "not-found")
 
 
+def test_a_label_with_a_nul_is_not_taken_for_the_text_of_its_escape(fleet):
+    refused(fleet.call("PUT", "/enqueue?iterations=1&label=a%00b", data=b"x"), 400, "bad-parameter", "label has a NUL")
+    refused(fleet.call("GET", "/jobs?label=a%00b"), 400, "bad-parameter", "label has a NUL")
+    job = fleet.call("PUT", "/enqueue?iterations=1&label=a%2500b", data=b"x").json()["id"]
+    assert fleet.job(job)["label"] == "a%00b"
+    fleet.right += 1
+
+
+def test_values_are_not_nested_deeper_than_readers_of_a_list_follow(fleet):
+    def submit(levels):
+        values = '{"text":"\\"' + "[" * 99 + '","a":' + "[" * (levels - 1) + "]" * (levels - 1) + "}"
+        return fleet.call("PUT", "/enqueue", params={"iterations": 1, "values": values}, data=b"x")
+
+    assert submit(32).ok
+    fleet.right += 1
+    refused(submit(33), 400, "bad-parameter", "values is nested more than 32 deep")
+
+
 def test_other_transfer_encodings_are_refused(fleet):
     connection = raw(fleet, b"PUT /enqueue?iterations=1 HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: gzip\r\n\r\nx", close=False)
     assert b" 400 " in connection.recv(1000)
