@@ -163,8 +163,8 @@ enum err account_read(const char *url, struct account *out, struct fault *why)
     *out = (struct account){.port = is_tls ? 5671 : 5672, .heartbeat_s = -1, .is_tls = is_tls};
     if ((!is_tls && strncmp(url, "amqp://", 7) != 0) || !read_parts(url + (is_tls ? 8 : 7), query, out))
         return fault_set(why, ERR_CONFIG,
-                         NAME " must read amqp://user:password@host:port/vhost, or amqps:// with TLS, with %%40 for an "
-                              "@ in a password");
+                         NAME " must read amqp://user:password@host:port/vhost, or amqps:// with TLS; %s",
+                         URL_PASSWORD_ADVICE);
     return *query ? read_options(query + 1, out, why) : ERR_OK;
 }
 

@@ -6,6 +6,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* For the refusal of a URL, as an argument of "%s". */
+#define URL_PASSWORD_ADVICE "in a user or password, write / as %2F, ? as %3F and % as %25"
+
 /* Decodes %-escapes into a C string. Returns false if an escape is malformed or %00, or if out is too small. */
 bool url_unescape(const char *p, const char *end, char *out, size_t size);
 

@@ -50,8 +50,9 @@ enum err redis_url_parse(const char *text, const char *name, struct redis_url *o
     for (const char *q = p; q < end; q++)
         if (*q == '@')
             at = q;
-    if (at && !parse_login(p, at, out))
-        return fault_set(why, ERR_CONFIG, "%s must have user:password or :password before the @", name);
+    if ((at && !parse_login(p, at, out)) || (!is_unix && strchr(end, '@')))
+        return fault_set(why, ERR_CONFIG, "%s must have user:password or :password before the @; %s", name,
+                         URL_PASSWORD_ADVICE);
     if (is_unix ? !parse_path(end, out) : !parse_host(at ? at + 1 : p, end, out))
         return fault_set(why, ERR_CONFIG,
                          "%s must be redis://[user:password@]host[:port][/db] or unix://[user:password@]/path[?db=N]",

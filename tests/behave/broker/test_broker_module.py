@@ -590,7 +590,8 @@ def test_broker__says_why_a_login_is_refused(servers, make_driver):
     ("amqps://127.0.0.1/?certfile=/dev/null", "/dev/null has no certificate"),
     ("amqps://127.0.0.1/?keyfile=/dev/null", "/dev/null is a key without a certificate"),
     ("amqp://127.0.0.1/?hartbeat=10", "unknown option 'hartbeat'"), ("amqp://127.0.0.1/?heartbeat=1m", "whole number"),
-    ("http://127.0.0.1/", "must read amqp://"), ("amqp://127.0.0.1:port/", "must read amqp://")])
+    ("http://127.0.0.1/", "must read amqp://"), ("amqp://127.0.0.1:port/", "must read amqp://"),
+    ("amqp://ann:xY/Qr=@127.0.0.1/%2F", "write / as %2F")])
 def test_broker__refuses_a_url_that_it_cannot_use(url, says):
     program = subprocess.run([os.path.join(BUILD, "broker_driver"), url, KINDS, "quorum", "1", "5"],
                              capture_output=True, text=True, timeout=60, check=False)
