@@ -44,13 +44,6 @@ static const struct {
     {"@monthly", "0 0 1 * *"}, {"@yearly", "0 0 1 1 *"}, {"@annually", "0 0 1 1 *"},
 };
 
-/* Which oversized steps are accepted. */
-enum strictness {
-    STEPS_ANY,
-    STEPS_OF_DAYS,     /* those of days and weekdays */
-    STEPS_IN_DAY_LISTS /* those in a list of days or weekdays */
-};
-
 struct range {
     int  first, last;
     long step;
@@ -196,21 +189,19 @@ static bool is_interval(const char *minutes, uint64_t bits)
 }
 
 /* A list of days begins with a star and an oversized step on purpose: then both the day and the weekday must match. */
-static bool accepts_any_step(enum strictness steps, size_t field, const char *text)
+static bool accepts_any_step(size_t field, const char *text)
 {
-    bool is_list = strcspn(text, ",") < strcspn(text, BLANKS);
-
-    return steps == STEPS_ANY || ((field == DAY || field == WEEKDAY) && (steps == STEPS_OF_DAYS || is_list));
+    return (field == DAY || field == WEEKDAY) && strcspn(text, ",") < strcspn(text, BLANKS);
 }
 
-static enum err read_expression(const char *text, enum strictness steps, struct cron *out, struct fault *why)
+static enum err read_expression(const char *text, bool checks_steps, struct cron *out, struct fault *why)
 {
     uint64_t *const bits[FIELD_COUNT] = {&out->minutes, &out->hours, &out->days, &out->months, &out->weekdays};
     const char     *starts[FIELD_COUNT] = {"", "", "", "", ""};
     enum err        e = split_fields(text, starts, why);
 
     for (size_t i = 0; i < FIELD_COUNT && !e; i++)
-        e = read_field(&fields[i], starts[i], !accepts_any_step(steps, i, starts[i]), bits[i], why);
+        e = read_field(&fields[i], starts[i], checks_steps && !accepts_any_step(i, starts[i]), bits[i], why);
     if (e)
         return e;
     out->is_interval = is_star(*starts[HOUR]) || out->hours == ALL_HOURS || is_interval(starts[MINUTE], out->minutes);
@@ -221,21 +212,14 @@ static enum err read_expression(const char *text, enum strictness steps, struct 
 
 enum err cron_read(const char *text, struct cron *out, struct fault *why)
 {
-    return read_expression(text, STEPS_ANY, out, why);
+    return read_expression(text, false, out, why);
 }
 
 enum err cron_check(const char *text, struct fault *why)
 {
     struct cron unused;
 
-    return read_expression(text, STEPS_OF_DAYS, &unused, why);
-}
-
-bool cron_is_misleading(const char *text, struct fault *why)
-{
-    struct cron unused;
-
-    return read_expression(text, STEPS_IN_DAY_LISTS, &unused, why) != ERR_OK;
+    return read_expression(text, true, &unused, why);
 }
 
 static bool has(uint64_t bits, int value) { return bits >> value & 1; }

@@ -20,11 +20,8 @@ struct cron {
  * ERR_PARAM. */
 enum err cron_read(const char *text, struct cron *out, struct fault *why) MUST_CHECK;
 
-/* For a new schedule: like cron_read, but also rejects a step larger than its range, except of days and weekdays. */
+/* For a new schedule: like cron_read, but also rejects a step larger than its range, except in a list of days. */
 enum err cron_check(const char *text, struct fault *why) MUST_CHECK;
-
-/* True, with a warning in why, if cron_check rejects it or a day or weekday has an oversized step outside a list. */
-bool cron_is_misleading(const char *text, struct fault *why);
 
 /* Returns the first due time after after_s (s since 1970), or -1 if there is none. A time that daylight saving skips is
  * due at the end of the gap. In a repeated hour a fixed time is due once, and an interval continues. */

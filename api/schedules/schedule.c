@@ -206,7 +206,7 @@ void schedule_to_json(const char *prefix, const char *id, const json_t *fields, 
         buf_printf(out, ",\"%s\":", name);
         verbatim_put(value, out);
     }
-    if (cron_is_misleading(text_of(document, "cron"), &why) || zone_check(text_or(document, "zone", "UTC"), &why))
+    if (cron_check(text_of(document, "cron"), &why) || zone_check(text_or(document, "zone", "UTC"), &why))
         put_text(out, "warning", why.detail);
     json_decref(document);
     put_text(out, "sender", text_of(fields, "sender"));

@@ -10,7 +10,8 @@
 #define LABEL_BYTES_MAX 63
 #define KEY_BYTES_MAX (253 + 1 + LABEL_BYTES_MAX) /* a prefix, a slash and a name */
 #define IMAGE_BYTES_MAX 4096
-#define TEXT_BYTES_MAX 131072 /* no program can be given a longer word */
+#define TEXT_BYTES_MAX 131072      /* no program can be given a longer word */
+#define MEMORY_BYTES_MIN (1 << 20) /* no container starts with less */
 #define BALANCED_BYTES_PER_CORE 4e9
 
 static const char *const wrapping_members[] = {"jobs", NULL};
@@ -223,6 +224,9 @@ static enum err read_task(struct task *t, struct fault *why)
         e = read_amount(doc, "cpu", QUANTITY_MILLI, &t->need.cpu_milli, why);
     if (!e)
         e = read_amount(doc, "memory", QUANTITY_ONE, &t->need.memory_bytes, why);
+    if (!e && t->need.memory_bytes < MEMORY_BYTES_MIN)
+        e = fault_set(why, ERR_PARAM, "its memory, %.40s, is too little for any container; 512 MiB are written 512Mi",
+                      quantity_text(json_object_get(doc, "memory"), (char[QUANTITY_TEXT_BYTES]){}));
     if (!e)
         e = read_count(doc, "count", BATCH_COUNT_MAX, 1, &t->completions, why);
     if (!e)

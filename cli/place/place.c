@@ -21,7 +21,6 @@
 #include "common/textfile.h"
 
 #define COMPLAINTS_MAX 20
-#define MEMORY_BYTES_MIN (1 << 20)       /* no container starts with less */
 #define FILE_BYTES_MAX ((size_t)1 << 30) /* 100,000 pods are some 500 MB */
 
 enum { FILE_OPTION, CLUSTER_OPTION, APPLY_OPTION, PENDING_OPTION, EXPLAIN_OPTION, NAMESPACE_OPTION };
@@ -180,23 +179,11 @@ static void render(const struct cli *cli, const struct batch *b, const struct cl
 }
 
 /* What nobody can mean is taken as it is written, and told. */
-static void tell_doubts(const struct batch *b, const struct cluster *c)
+static void tell_doubts(const struct cluster *c)
 {
-    int slips = 0;
-
     if (!c->pods)
         complain("the cluster has no pods, so all of its nodes count as empty; a recording needs both: "
                  "kubectl get nodes,pods -A -o json");
-    for (size_t i = 0; i < b->count && slips < COMPLAINTS_MAX; i++) {
-        const struct task *t = &b->tasks[i];
-        char               room[QUANTITY_TEXT_BYTES];
-
-        if (t->need.memory_bytes >= MEMORY_BYTES_MIN)
-            continue;
-        slips++;
-        complain("%s: its memory, %.40s, is too little for any container; 512 MiB are written 512Mi", t->name,
-                 quantity_text(json_object_get(t->doc, "memory"), room));
-    }
 }
 
 /* The exit status: whether all pods have a place. */
@@ -291,7 +278,7 @@ static enum outcome run(struct cli *cli)
     if (!o)
         o = read_cluster(&cli->line, &c);
     if (!o) {
-        tell_doubts(&b, &c);
+        tell_doubts(&c);
         o = place(cli, &b, &c);
     }
     cluster_free(&c);

@@ -249,11 +249,9 @@ def test_a_name_of_two_schedules_deletes_neither(ann):
     ann.run("schedule", "rm", *twins)
 
 
-@pytest.mark.parametrize("cron, warns", [("1 1 */100,1-7 * MON", False), ("1 1 */100 * MON", True)])
-def test_a_new_schedule_warns_of_an_oversized_step_that_stands_alone(ann, cron, warns):
-    done = ann.run("schedule", "new", "--cron", cron, "hash", "iterations=1")
-    ann.run("schedule", "rm", done.stdout.strip())
-    assert ("warning: cron has the step 100 in its day" in done.stderr) == warns
+def test_a_new_schedule_is_refused_for_an_oversized_step_that_stands_alone(ann):
+    done = ann.run("schedule", "new", "--cron", "0 0 */45 * *", "hash", "iterations=1", status=REFUSED)
+    assert "cron has the step 45 in its day" in done.stderr
 
 
 def test_a_schedule_needs_valid_times_and_a_job(ann):

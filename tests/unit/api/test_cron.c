@@ -144,6 +144,9 @@ static void error__suggests_a_valid_expression(void **state)
         {"0,1/99999999999999999999 * * * *", "'30 1/3 * * *'"},
         {"0 */25 * * *", "'0 0 */2 * *'"},
         {"0 0 1 */18 *", "'0 0 1 1 *'"},
+        {"0 0 */45 * *", "'0 0 1 */2 *'"},
+        {"0 0 * * */8", "'0 0 1,15 * *'"},
+        {"0 0 2-5/9 1,7 *", "write 2,"},
         {"10-20/30 * * * *", "write 10,"},
         {"30/45 * * * *", "write 30,"},
         {"55-5 * * * *", "write 5-55, or 55-59,0-5"},
@@ -168,30 +171,10 @@ static void oversized_step_in_a_list_of_days__is_accepted(void **state)
     static const char *const texts[] = {"1 1 */100,1-7 * MON", "0 0 1-7 * */8,6"};
 
     (void)state;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         assert_int_equal(cron_check(texts[i], NULL), ERR_OK);
-        assert_false(cron_is_misleading(texts[i], NULL));
-    }
     DUE(texts[0], "UTC", "2026-12-24T00:00:00.000Z", "2027-01-04T01:01", "2027-02-01T01:01", "2027-03-01T01:01",
         "2027-04-05T01:01");
-}
-
-static void oversized_step_of_days_alone__is_accepted_with_a_warning(void **state)
-{
-    static const char *const cases[][2] = {
-        {"0 0 */45 * *", "'0 0 1 */2 *'"},
-        {"0 0 * * */8", "'0 0 1,15 * *'"},
-        {"0 0 2-5/9 1,7 *", "write 2,"},
-    };
-
-    (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct fault why;
-
-        assert_int_equal(cron_check(cases[i][0], NULL), ERR_OK);
-        assert_true(cron_is_misleading(cases[i][0], &why));
-        assert_non_null(strstr(why.detail, cases[i][1]));
-    }
 }
 
 static void posix_rule__is_rejected_for_a_new_schedule(void **state)
@@ -257,7 +240,6 @@ int main(void)
         cmocka_unit_test(other_spellings__mean_the_same),
         cmocka_unit_test(error__suggests_a_valid_expression),
         cmocka_unit_test(oversized_step_in_a_list_of_days__is_accepted),
-        cmocka_unit_test(oversized_step_of_days_alone__is_accepted_with_a_warning),
         cmocka_unit_test(posix_rule__is_rejected_for_a_new_schedule),
         cmocka_unit_test(stored_misleading_schedule__is_due_as_in_0_2_0),
         cmocka_unit_test(impossible_date__is_never_due),

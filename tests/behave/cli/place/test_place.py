@@ -278,7 +278,7 @@ def test_a_node_that_is_to_be_spared_comes_last(place):
 
 
 def test_a_node_has_only_so_many_pods(explained):
-    batch = [one(cpu="1m", memory="1M", count=30, nodeSelector={"kubernetes.io/hostname": "plain-2"})]
+    batch = [one(cpu="1m", memory="1Mi", count=30, nodeSelector={"kubernetes.io/hostname": "plain-2"})]
     plan = explained(batch, recorded("guarded"), NOWHERE)
     assert nodes_of(plan) == {"plain-2": 1} and plan["jobs"][0]["nowhere"] == 29
 
@@ -425,11 +425,10 @@ def test_a_cluster_without_pods_is_told(place):
     assert place([one()], recorded("balanced")).stderr == ""
 
 
-def test_memory_that_nobody_can_mean_is_told(place):
-    said = place([one(memory="512m"), one("two", memory=2), one("three", memory="1Mi")], recorded("balanced")).stderr
-    assert sorted(said.splitlines()) == [
-        "millrace: one: its memory, 512m, is too little for any container; 512 MiB are written 512Mi",
-        "millrace: two: its memory, 2, is too little for any container; 512 MiB are written 512Mi"]
+def test_memory_that_nobody_can_mean_is_refused(place):
+    for memory in "512m", 2:
+        ended = place([one(memory=memory)], recorded("balanced"), status=LOCAL)
+        assert f"its memory, {memory}, is too little for any container; 512 MiB are written 512Mi" in ended.stderr
 
 
 @pytest.mark.parametrize("form", ["utf-8-sig", "utf-16"])
