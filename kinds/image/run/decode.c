@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/str.h"
+#include "kinds/image/run/metadata/png.h"
 #include "kinds/image/run/sniff.h"
 
 #define TIFF_ERROR "tiff2vips: "
@@ -71,6 +72,8 @@ static enum err check_head(struct pipeline *p)
                          image->Ysize, IMAGE_PIXELS_MAX);
     if (vips_image_get_typeof(image, VIPS_META_N_PAGES) && vips_image_get_int(image, VIPS_META_N_PAGES, &pages))
         return pipeline_refuse(p);
+    if (p->from == IMAGE_PNG) /* libvips knows no animated PNG */
+        pages = png_count_frames(p->file->bytes, p->file->len);
     if (pages > 1)
         return fault_set(&p->task->why, ERR_BODY, "the file holds %d pages or frames; only files of one are taken",
                          pages);
@@ -141,6 +144,7 @@ enum err pipeline_decode(struct pipeline *p)
     orientation = vips_image_get_orientation(p->image);
     p->is_turned = orientation != 1;
     p->width = orientation >= 5 ? p->image->Ysize : p->image->Xsize;
+    p->file_columns = p->image->Xsize;
     p->file_rows = p->image->Ysize;
     p->height = orientation >= 5 ? p->image->Xsize : p->image->Ysize;
     e = read_smaller(p);

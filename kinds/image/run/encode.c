@@ -256,6 +256,20 @@ static bool has_any(const struct image_plan *plan, unsigned ops)
     return i < plan->count;
 }
 
+static bool is_moved(const struct pipeline *p) { return p->is_turned || has_any(p->plan, MOVING); }
+
+static bool is_scaled(const struct pipeline *p) { return p->width != p->file_columns || p->height != p->file_rows; }
+
+static enum err check_georeference(const struct pipeline *p)
+{
+    if (p->from != IMAGE_TIFF || p->task->args->integer[ARG_STRIP] || !(is_moved(p) || is_scaled(p)) ||
+        !exif_is_georeferenced(p->file->bytes, p->file->len))
+        return ERR_OK;
+    return fault_set(&p->task->why, ERR_BODY,
+                     "the image is a GeoTIFF, and loses its georeference if pixels move or are scaled: use a tool "
+                     "such as gdal_translate, or add strip=1 to do without it");
+}
+
 static int save(struct pipeline *p, struct outlet *outlet)
 {
     const struct args   *args = p->task->args;
@@ -263,8 +277,8 @@ static int save(struct pipeline *p, struct outlet *outlet)
     struct metadata      meta = {0};
     struct metadata_view view = {.width = p->width,
                                  .height = p->height,
-                                 .is_moved = p->is_turned || has_any(p->plan, MOVING),
-                                 .is_scaled = has_any(p->plan, BIT(OP_SCALE) | BIT(OP_FIT)),
+                                 .is_moved = is_moved(p),
+                                 .is_scaled = is_scaled(p),
                                  .is_changed = p->is_turned || p->plan->count,
                                  .is_recoloured = !pipeline_keeps_gamma(p)};
     int                  rc;
@@ -286,6 +300,8 @@ enum err pipeline_encode(struct pipeline *p)
     enum err      e = check_bounds(p);
     int           rc;
 
+    if (!e)
+        e = check_georeference(p);
     if (!e)
         e = flatten(p);
     if (!e)

@@ -45,7 +45,8 @@ struct pipeline {
     bool          is_overlapping; /* and it is not computed yet: each of its lines costs many */
     VipsImage    *next;           /* where the call that makes the next one puts it; else NULL */
     int           width, height;  /* of what the next operation sees: a JPEG may have been read smaller */
-    int           file_rows;      /* of the image as it was opened */
+    int           file_columns;   /* of the image as it was opened */
+    int           file_rows;      /* likewise */
     double        done;           /* progress when the computing that goes on now began */
 };
 

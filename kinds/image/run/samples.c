@@ -51,15 +51,21 @@ static bool stays_ycbcr(const struct tiff *t, uint64_t first)
            compression != JPEG_2000 && (compression < APERIO_JPEG_2000 || compression > LAST_JPEG_2000);
 }
 
-/* Data bands are kept in a TIFF. Other formats drop them, provided that colour bands remain. */
+/* Data bands are kept in a TIFF. Other formats drop them if strip asks for that, and colour bands remain. */
 static enum err check_bands(struct pipeline *p, unsigned colours, unsigned per_pixel)
 {
     unsigned count = colours <= BLACK_IS_0 || colours == PALETTE || colours == MASK ? 1 : colours == CMYK ? 4 : 3;
     enum err e = pipeline_read_bands(p, per_pixel > count && per_pixel <= UINT16_MAX ? (int)(per_pixel - count) : 0);
 
-    if (e || !p->bands.has_data ||
-        (p->to == IMAGE_TIFF ? pipeline_keeps_samples(p) && colours <= RGB : colours > BLACK_IS_0))
+    if (e || !p->bands.has_data || (p->to == IMAGE_TIFF && pipeline_keeps_samples(p) && colours <= RGB))
         return e;
+    if (p->to != IMAGE_TIFF && colours > BLACK_IS_0)
+        return p->task->args->integer[ARG_STRIP]
+                   ? ERR_OK
+                   : fault_set(&p->task->why, ERR_BODY,
+                               "the image has %u bands, and only a TIFF keeps those that are neither colour nor "
+                               "alpha: request a TIFF, or add strip=1 to drop them",
+                               per_pixel);
     return fault_set(&p->task->why, ERR_BODY,
                      "the image has %u bands, and some are neither colour nor alpha: extract the colour bands (vips "
                      "extract_band), or request a TIFF and avoid gray, sharpen and a slanted rotate",

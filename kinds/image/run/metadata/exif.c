@@ -207,6 +207,16 @@ static void remove_thumbnail(struct buf *exif, const struct tiff *t, uint64_t fi
         memset(exif->data + link, 0, 4);
 }
 
+bool exif_is_georeferenced(const unsigned char *file, size_t len)
+{
+    struct tiff     t;
+    struct tiff_tag tag;
+    uint64_t        first;
+
+    return tiff_open(&t, file, len, &first) &&
+           (tiff_find(&t, first, TAG_TIE_POINT, &tag) || tiff_find(&t, first, TAG_TRANSFORMATION, &tag));
+}
+
 void exif_update(struct buf *exif, const struct metadata_view *view)
 {
     unsigned char  *bytes = (unsigned char *)exif->data;

@@ -12,6 +12,9 @@ int exif_orientation(const struct buf *exif);
 
 struct resolution exif_resolution(const struct buf *exif);
 
+/* Whether a TIFF file has GeoTIFF's tags that tie its pixels to places. */
+bool exif_is_georeferenced(const unsigned char *file, size_t len);
+
 /* Updates size, resolution and orientation. If the pixels have changed, removes thumbnails and other previews. */
 void exif_update(struct buf *exif, const struct metadata_view *view);
 

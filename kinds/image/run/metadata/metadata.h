@@ -40,7 +40,7 @@ struct metadata_view {
     double x_dpi, y_dpi;  /* 0: no resolution */
     bool   is_unitless;   /* x_dpi and y_dpi give only the pixel aspect ratio */
     bool   is_moved;      /* the content has moved within the image, or was cut off */
-    bool   is_scaled;     /* a pixel covers a different length */
+    bool   is_scaled;     /* the size has changed */
     bool   is_changed;    /* the pixels have changed */
     bool   is_recoloured; /* a PNG's colour chunks no longer apply */
 };

@@ -48,6 +48,20 @@ static bool begins(const struct png_chunk *c, const char *text, size_t len)
 
 /* ---- reading ---- */
 
+/* Without acTL, viewers ignore the frames. An fcTL before IDAT describes the first picture; each later one adds one. */
+int png_count_frames(const unsigned char *file, size_t len)
+{
+    struct png_chunk c = {.end = SIGNATURE};
+    bool             is_animated = false;
+    int              count = 1;
+
+    while (png_next(file, len, &c) && !png_is(&c, "IDAT"))
+        is_animated = is_animated || png_is(&c, "acTL");
+    while (is_animated && png_next(file, len, &c))
+        count += png_is(&c, "fcTL");
+    return count;
+}
+
 /* The chunks other than iCCP that describe colours. */
 static bool is_colour(const struct png_chunk *c)
 {

@@ -16,6 +16,9 @@ bool png_next(const unsigned char *file, size_t len, struct png_chunk *c);
 
 bool png_is(const struct png_chunk *c, const char *name);
 
+/* Returns the number of pictures: more than 1 only for an animated PNG. */
+int png_count_frames(const unsigned char *file, size_t len);
+
 void png_read_metadata(struct metadata *meta, const unsigned char *file, size_t len);
 
 /* Appends the iCCP chunk's profile, unless it is missing, damaged or larger than METADATA_PART_MAX. */

@@ -349,6 +349,9 @@ def test_a_gif_becomes_a_png(image, refusal):
     assert image(save(before, "GIF"), "scale:0.5,convert:webp").size == (48, 32)
     film = save(before, "GIF", save_all=True, append_images=[draw(noise=20).convert("P")])
     assert refusal(film) == "bad-body: the file holds 2 pages or frames; only files of one are taken"
+    for has_cover in False, True:
+        assert refusal(save(draw(), "PNG", save_all=True, append_images=[draw(noise=20)],
+                            default_image=has_cover)) == refusal(film)
 
 
 @pytest.mark.parametrize("head", [b"\xff\xd8\xff", b"\x89PNG\r\n\x1a\n", b"RIFF\0\1\0\0WEBPVP8 ", b"II*\0", b"MM\0*\0\0\0\x08"])

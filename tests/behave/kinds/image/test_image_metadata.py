@@ -216,13 +216,16 @@ def test_the_exif_of_a_bigtiff_is_kept(image):
         assert tags(image(big_tiff([(34855, SHORT, 400)]), f"convert:{target}"))[34855] == 400  # the ISO speed
 
 
-def test_geotiff_tags_are_removed_when_the_geometry_changes(image):
+def test_a_geotiff_keeps_its_georeference_or_is_refused(image):
     scale, corner = (0.5, 0.5, 0.0), (0.0, 0.0, 0.0, 4000.0, 9000.0, 0.0)
     body = save(draw(), "TIFF", tiffinfo={33550: scale, 33922: corner, 33432: "free"})
-    for ops in ("sharpen", "crop:9x9+50+5", "scale:0.5"):
+    for ops in "sharpen", "fit:5000":
         found = image(body, ops).tag_v2
-        assert found[33432] == "free" and found.get(33922) == (corner if ops == "sharpen" else None), ops
-        assert found.get(33550) == (scale if ops == "sharpen" else None), ops
+        assert (found[33432], found[33922], found[33550]) == ("free", corner, scale), ops
+    for ops in "crop:9x9+50+5", "scale:0.5", "flip:h":
+        with pytest.raises(Refused, match="GeoTIFF.*strip=1"):
+            image(body, ops)
+        assert 33922 not in image(body, ops, strip=1).tag_v2, ops
 
 
 def files_with_huge_metadata():

@@ -211,7 +211,7 @@ def test_a_solid_colour_is_preserved(tmp_path, name):
     ([*BROWN[:3], 7, 153], [0, 2], BROWN_ALPHA)])
 @pytest.mark.parametrize("dtype", ["u1", "<i4"])
 def test_a_data_band_is_not_treated_as_alpha(tmp_path, pixel, extra, colour, dtype):
-    file = run(tmp_path, make_tiff(solid(pixel, dtype), 2, {EXTRA: extra}), "scale:0.5,convert:png")
+    file = run(tmp_path, make_tiff(solid(pixel, dtype), 2, {EXTRA: extra}), "scale:0.5,convert:png", strip=1)
     assert numpy.abs(displayed(file) - colour).max() <= 1
 
 
@@ -222,9 +222,11 @@ def cicp(primaries, curve):
 @pytest.mark.parametrize("body, ops, words", [
     (make_tiff(solid([1, 2, 3], "u1"), 1, {EXTRA: [0, 0]}), "convert:png", "3 bands, and some are neither colour"),
     (make_tiff(solid([1, 2, 3, 4], "u1"), 2, {EXTRA: [0]}), "rotate:30", "4 bands, and some are neither colour"),
+    (make_tiff(solid([1, 2, 3, 4], "u1"), 2, {EXTRA: [0]}), "convert:png", "4 bands, .* strip=1"),
     (make_tiff(solid([1, 2, 3], "u1"), 9), "flip:h", "ICCLab or ITULab; save it as RGB"),
     (make_tiff(solid([0, 1, 1, 0], "<f4"), 5), "flip:h", "CMYK with signed, floating-point"),
-    (make_png([1, 2, 3], 16, cicp(9, 16)), "convert:jpeg", "HDR")], ids=["bands", "infrared", "ICCLab", "CMYK", "PQ"])
+    (make_png([1, 2, 3], 16, cicp(9, 16)), "convert:jpeg", "HDR")],
+    ids=["bands", "infrared", "lost band", "ICCLab", "CMYK", "PQ"])
 def test_an_image_that_cannot_be_converted_correctly_is_refused(tmp_path, body, ops, words):
     with pytest.raises(Refused, match=words):
         run(tmp_path, body, ops)
