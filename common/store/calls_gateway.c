@@ -9,7 +9,6 @@
 #include "common/store/internal.h"
 
 #define LIST_CHUNK 1000  /* jobs that one script looks at: a millisecond of the server's time */
-#define PARAMS_KEPT 4096 /* bytes; longer parameters are in the message alone */
 #define COMPACT_BYTES 64 /* one longer value takes a whole hash out of the compact form of Redis */
 
 bool store_keeps_message(const struct msg *m)
@@ -21,7 +20,7 @@ char *recorded_params(const struct msg *m)
 {
     char *shown = msg_shown_params(m);
 
-    if (strcmp(shown, "{}") == 0 || strlen(shown) > PARAMS_KEPT)
+    if (strcmp(shown, "{}") == 0)
         *shown = '\0';
     return shown;
 }

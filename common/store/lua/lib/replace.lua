@@ -19,7 +19,6 @@
 --
 --   job:ID   also act: the operation that has created the job
 replace = function(job, change, is_dry, retention)
-    local PARAMS_KEPT = 4096 -- as in calls_gateway.c
     local PYTHON_RUNNER = 'millrace_call.py' -- a Python call needs the program that its client has built
     -- The texts of a packed message (common/job/msg.c) that are copied, but are no options; and those that are not copied.
     local FIXED = {kind = true, content_type = true, copy = true, traceparent = true, group = true, sender = true}
@@ -75,7 +74,7 @@ replace = function(job, change, is_dry, retention)
         message.attempts_max = tonumber(attempts or message.attempts_max or 0)
         local b, packed = describe(id, message, body, attempts or r[1])
         for field, value in pairs({act = change.act, own = r[2] or nil, message = body == '' and packed or nil,
-                                   params0 = #shown <= PARAMS_KEPT and shown or nil}) do
+                                   params0 = shown}) do
             call('HSET', key, field, value)
         end
         local ties, placed = transition.recreate(id, b)

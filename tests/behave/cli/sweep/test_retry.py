@@ -76,7 +76,8 @@ def test_time_limit__is_cured_by_a_longer_one(ann):
 @pytest.mark.not_core
 def test_missing_module__is_cured_by_packages_and_the_files_stay(ann, tmp_path):
     Path("fit.py").write_text("import words; print(words.WORD)")
-    told = ann.sweep("--with", "fit.py", "--", "python3", "fit.py", ":::", 1)
+    long_word = "x" * 4000  # with it, the parameters have more than 4 KiB
+    told = ann.sweep("--with", "fit.py", "--", "python3", "fit.py", long_word, ":::", 1)
     assert "--packages" in told and "No module named 'words'" in ann.follow(told, "logs")
     wheel = make_wheel(tmp_path, "words", "1", {"words.py": "WORD = 'found'"})
     eventually(lambda: ann.call("GET", "/environments").json()["environments"][0]["platform"], 60)
