@@ -34,7 +34,7 @@ static const struct schema_field job_fields[] = {
     {"temporary?", "TemporaryFiles", ""},
     {"stderr?", "StandardError", ""},
     {"overcommitted?", "Overcommitted", ""},
-    {"oom_kill?", "flag", "It completed, but the kernel's OOM killer probably killed one of its processes."},
+    {"oom_kill?", "flag", "Only from workers before 0.7.0: it completed, but the kernel killed one of its processes."},
     {"starts?", "integer", "How often a job in place has started."},
     {"tiles?", "Tiles", "Only for a matrix product that is computed in tiles."},
     {"parent?", "id", "For a tile: the job of the whole product."},

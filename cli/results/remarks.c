@@ -61,21 +61,6 @@ static void report_temporary(struct remarks *r, const json_t *job)
     buf_free(&text);
 }
 
-static void report_oom_kill(struct remarks *r, const json_t *job)
-{
-    struct buf text = {0};
-
-    if (!json_object_get(job, "oom_kill") || r->has_oom_kill)
-        return;
-    r->has_oom_kill = true;
-    put_job(&text, job);
-    remark(r->patience,
-           "%s ended with status 0, but its result may be wrong: the kernel killed a process for lack of memory, "
-           "probably one of this job. Such jobs have \"oom_kill\" in --json; repeat them with a larger --param memory=",
-           text.data);
-    buf_free(&text);
-}
-
 /* It advises a quarter more than was used, but no size that the worker would refuse. */
 static void report_overcommitted(struct remarks *r, const json_t *job)
 {
@@ -118,7 +103,6 @@ void remarks_add_lost(struct remarks *r, const json_t *job)
     bool         *is_told = is_hidden_name(lost, 0) ? &r->has_hidden : &r->has_lost;
 
     report_temporary(r, job);
-    report_oom_kill(r, job);
     report_overcommitted(r, job);
     if (lost && !*is_told) {
         report_lost(r, job, lost);

@@ -18,7 +18,7 @@ struct remarks {
     const char            *remedy;     /* static: how to keep the files of the working directory */
     bool                   has_lost;   /* and the user was told */
     bool                   has_hidden; /* likewise for hidden files, which must not use up that warning */
-    bool                   has_temporary, has_hint, has_oom_kill, has_overcommitted;
+    bool                   has_temporary, has_hint, has_overcommitted;
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */
     char                  *host;     /* owned: where that ran, or NULL */

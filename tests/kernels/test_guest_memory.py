@@ -55,10 +55,10 @@ def test_only_the_job_whose_process_the_kernel_has_killed_reports_it(fleet, gues
     neighbour = start_holding(fleet, guest, 40)
     error = fleet.ended(fleet.start("hold 300 0 || exit 3", attempts=1), "failed")["error"]
     assert error["code"] == "out-of-memory" and "the kernel killed" in error["cause"]
-    assert fleet.ended(fleet.start("hold 300 0 | wc -l")).get("oom_kill") is True
+    assert fleet.ended(fleet.start("hold 300 0 | wc -l", attempts=1), "failed")["error"]["code"] == "out-of-memory"
     assert fleet.ended(fleet.start("kill -9 $$"), "failed")["error"]["code"] == "command-failed"
     record = finish(fleet, guest, neighbour, 40)
-    assert record["attempt"] == 1 and "oom_kill" not in record
+    assert record["attempt"] == 1
 
 
 def test_join_avoids_a_tmp_in_memory_and_sizes_itself_by_memory_high(fleet, guest):

@@ -27,7 +27,7 @@ static int64_t read_kills(struct worker *w)
     return w->oom_kills;
 }
 
-static bool has_lost_process(const struct slot *s)
+bool oom_has_lost_process(const struct slot *s)
 {
     return s->usage.child && attempt_kind(s)->runs_programs &&
            atomic_load(&child_memory_use(s->usage.child)->has_oom_kill);
@@ -40,7 +40,7 @@ static bool has_failed_by_kill(struct slot *s)
 
     if (e == ERR_EXECUTOR && WIFSIGNALED(s->ended_by) && WTERMSIG(s->ended_by) == SIGKILL)
         return read_kills(s->worker) > s->shortage.oom_kills;
-    return (e == ERR_COMMAND || e == ERR_COMMAND_AGAIN || e == ERR_TIMEOUT) && has_lost_process(s);
+    return (e == ERR_COMMAND || e == ERR_COMMAND_AGAIN || e == ERR_TIMEOUT) && oom_has_lost_process(s);
 }
 
 /* A dead executor still counts as a loss, which spends no attempt. */
@@ -112,10 +112,4 @@ enum step oom_after_failure(struct slot *s)
     s->shortage.is_awaited = true;
     s->rung = retry_rung_within((mono_ms() - earlier->claimed_ms) / 2);
     return STEP_PAUSE;
-}
-
-void oom_put_remark(struct buf *out, const struct slot *s)
-{
-    if (has_lost_process(s))
-        buf_text(out, ",\"oom_kill\":true");
 }

@@ -14,7 +14,7 @@ const char *oom_on_full(struct slot *s, int64_t total);
  * Returns FAIL, GROW, or PAUSE with s->rung. */
 enum step oom_after_failure(struct slot *s);
 
-/* Appends the member `oom_kill` of a completed job's record after a comma, if it applies. */
-void oom_put_remark(struct buf *out, const struct slot *s);
+/* Whether the kernel has killed a process of the slot's program for lack of memory. */
+bool oom_has_lost_process(const struct slot *s);
 
 #endif

@@ -18,7 +18,6 @@
 #include "kinds/command/spec/variables.h"
 #include "worker/slot/attempt.h"
 #include "worker/slot/kept.h"
-#include "worker/slot/oom.h"
 #include "worker/slot/overcommit.h"
 #include "worker/slot/simd.h"
 
@@ -316,7 +315,6 @@ void usage_report_completed(struct slot *s, const struct program_report *report)
     bool        has_raised = report->raised > 0 && report->raised <= INT32_MAX;
 
     put_remarks(&remarks, report);
-    oom_put_remark(&remarks, s);
     overcommit_put_remark(&remarks, s);
     if (!has_raised && !remarks.len && report->peak_bytes <= 0)
         return;

@@ -80,14 +80,14 @@ def test_another_sigkill_is_not_retried(fleet):
     assert run(fleet, "sh", "-c", "kill -9 $$")["error"]["code"] == "command-failed"
 
 
-def test_a_hidden_kill_is_reported_only_for_its_job(fleet, client):
+def test_a_hidden_kill_fails_only_its_job(fleet):
     gate = fleet.folder / "shown" / "hidden"
     good, bad = (start_neighbour(fleet, gate, "kept = b'x' * (20 << 20)", status) for status in (0, 1))
-    record = run(fleet, "sh", "-c", f"{HOG} | wc -l")
+    record = run(fleet, "sh", "-c", f"{HOG} | wc -l", attempts=2)
     gate.touch()
-    assert record["state"] == "completed" and record["oom_kill"] is True
-    assert "the kernel killed" in client.run("result", record["id"]).stderr
-    assert "oom_kill" not in fleet.wait_end(good) and fleet.wait_end(bad)["error"]["code"] == "command-failed"
+    assert (record["error"]["code"], ends(record)) == ("out-of-memory", ["memory"] * 2)
+    assert "the kernel killed" in record["error"]["cause"]
+    assert fleet.wait_end(good)["attempt"] == 1 and fleet.wait_end(bad)["error"]["code"] == "command-failed"
 
 
 def test_a_job_spends_no_attempt_on_the_files_of_another(fleet, cgroup):

@@ -20,12 +20,6 @@ from ..group import Group
 INLINE_BYTES = 64 * 1024  # a larger result is not in the stream, where it would delay the others
 POLL_SECONDS = 2  # of a long poll at an old gateway, which stop() cannot interrupt
 PAUSE_SECONDS = 0.2  # before the stream is opened again
-MEMORY_WARNINGS = {  # by the member of a job's record
-    "overcommitted": "calls together needed more memory than their worker has. Give Executor(memory=SIZE) what one "
-                     "call needs, so that fewer run at once.",
-    "oom_kill": "the kernel of a worker killed a process for lack of memory, probably one that a call had started, so "
-                "that call's result may be wrong. Set or raise Executor(memory=SIZE).",
-}
 
 
 class End(NamedTuple):
@@ -39,10 +33,10 @@ class End(NamedTuple):
 
 
 def _warn_of_memory(record: dict[str, Any]) -> None:
-    for member, text in MEMORY_WARNINGS.items():
-        if member in record:
-            with suppress(RuntimeWarning):  # with -W error, it would end the thread that delivers all results
-                warn(text)
+    if "overcommitted" in record:
+        with suppress(RuntimeWarning):  # with -W error, it would end the thread that delivers all results
+            warn("calls together needed more memory than their worker has. Give Executor(memory=SIZE) what one call "
+                 "needs, so that fewer run at once.")
 
 
 def end_of_record(record: dict[str, Any]) -> End:
