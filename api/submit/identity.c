@@ -27,8 +27,8 @@ static void put_reuse_options(const struct submit *s, struct buf *out)
     const char *scope = s->kind_id == KIND_ID_run || !s->caller.shares_idempotency ? s->sender : "";
 
     buf_append(out, scope, strlen(scope) + 1);
-    if (s->builds_toml) /* release 0.3.0 ignored a script's sources and a lock's own project: do not find its builds */
-        buf_text(out, "builder=2\n");
+    if (s->builds_toml) /* do not find the builds of earlier releases, which accepted a stale lock */
+        buf_text(out, "builder=3\n");
     for (size_t i = 0; i < sizeof digested / sizeof *digested; i++)
         if (s->msg->options[digested[i]])
             buf_printf(out, "%s=%s\n", job_options[digested[i]].name, s->msg->options[digested[i]]);

@@ -11,7 +11,6 @@
 #include "common/job/job.h"
 
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
-#define WARNING_PREFIX "build warning: "
 
 static void post(struct cli *cli, const struct package_list *list, const struct packages *packages, const char *abi,
                  struct transfer *t)
@@ -65,14 +64,6 @@ static void report_failure(const char *path, json_t *record)
              strcmp(text_of(record, "state"), "cancelled") ? "failed" : "was cancelled", text_of(record, "id"),
              *cause ? ": " : "", cause);
     print_error_output(stderr, error, OUTPUT_INDENT);
-}
-
-static void report_warning(const json_t *record)
-{
-    const char *line = strstr(text_of(json_object_get(record, "stderr"), "tail"), WARNING_PREFIX);
-
-    if (line)
-        complain("%s", line + strlen(WARNING_PREFIX));
 }
 
 /* *record is owned. */
@@ -135,25 +126,24 @@ static bool is_due_to_list(const json_t *record)
            !strcmp(text_of(json_object_get(record, "error"), "code"), "command-failed");
 }
 
-/* Only a build shows for which Pythons the packages have wheels. *chosen: the index of the last candidate tried. */
+/* Only a build shows for which Pythons the packages have wheels. */
 static enum outcome build_for_any(struct cli *cli, const json_t *fleet, const json_t *candidates,
-                                  const struct package_list *list, struct packages *packages, size_t *chosen)
+                                  const struct package_list *list, struct packages *packages)
 {
+    size_t       chosen = 0;
     json_t      *first;
     enum outcome o = build(cli, fleet, list, packages, &first);
     json_t      *last = json_incref(first);
 
-    while (o == EXIT_JOB && is_due_to_list(last) && *chosen + 1 < json_array_size(candidates)) {
+    while (o == EXIT_JOB && is_due_to_list(last) && chosen + 1 < json_array_size(candidates)) {
         free(packages->environment);
-        packages->environment = xstrdup(text_of(json_array_get(candidates, ++*chosen), "name"));
+        packages->environment = xstrdup(text_of(json_array_get(candidates, ++chosen), "name"));
         json_decref(last);
         o = build(cli, fleet, list, packages, &last);
     }
     if (o == EXIT_JOB)
         report_failure(name_of(packages), is_due_to_list(last) ? first : last);
-    if (!o)
-        report_warning(last);
-    if (!o && *chosen)
+    if (!o && chosen)
         complain("%s cannot be built for the environment %s (job %s), so the jobs run in %s; --env %s saves that build",
                  name_of(packages), text_of(json_array_get(candidates, 0), "name"), text_of(first, "id"),
                  packages->environment, packages->environment);
@@ -166,16 +156,15 @@ enum outcome build_packages(struct cli *cli, const json_t *fleet, const struct p
                             struct packages *packages)
 {
     json_t      *candidates;
-    size_t       chosen = 0;
     enum outcome o;
 
     package_python_choose_variants(fleet, list->text.data);
     candidates = packages->environment ? NULL : package_python_candidates(fleet, list->text.data);
+    o = package_list_is_stream(packages->path) ? EXIT_OK : package_python_keep_pinned(packages->path, candidates);
     if (json_array_size(candidates)) /* without any environment, the gateway says why it cannot build */
         packages->environment = xstrdup(text_of(json_array_get(candidates, 0), "name"));
-    o = is_dry ? EXIT_OK : build_for_any(cli, fleet, candidates, list, packages, &chosen);
-    if (!o && !package_list_is_stream(packages->path))
-        package_python_check_pin(packages->path, json_array_get(candidates, chosen));
+    if (!o && !is_dry)
+        o = build_for_any(cli, fleet, candidates, list, packages);
     json_decref(candidates);
     return o;
 }

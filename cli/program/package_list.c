@@ -328,19 +328,19 @@ static const char *document_format(const char *path)
     return is_lock_of_script(path) ? "script-lock" : NULL;
 }
 
-static void warn_of_unread(const char *path, const char *format)
+static enum outcome check_unread(const char *path, const char *format)
 {
-    bool is_found = false;
+    enum outcome o = EXIT_OK;
 
-    for (size_t i = 0; i < sizeof unread / sizeof *unread && !is_found; i++) {
+    for (size_t i = 0; i < sizeof unread / sizeof *unread && !o; i++) {
         char *other = *unread[i].file == '.' ? xprintf("%s%s", path, unread[i].file) : resolve(path, unread[i].file);
 
-        is_found = !strcmp(format, unread[i].format) && !access(other, F_OK);
-        if (is_found)
-            complain("%s is not read, so the jobs may get other versions than you have here; %s", other,
-                     unread[i].remedy);
+        if (!strcmp(format, unread[i].format) && !access(other, F_OK))
+            o = give_up(EXIT_LOCAL, "%s would not be read, so the jobs could get other versions than you have here; %s",
+                        other, unread[i].remedy);
         free(other);
     }
+    return o;
 }
 
 /* Returns what to do instead if the fleet cannot build from this kind of file; else NULL. */
@@ -369,7 +369,5 @@ enum outcome package_list_read(const char *path, struct package_list *list)
         return give_up(EXIT_USAGE, "the fleet cannot build from %s; %s, or a virtual environment", path,
                        remedy_for(path));
     o = list->format ? read_document(path, list) : read_script_or_requirements(path, list);
-    if (!o)
-        warn_of_unread(path, list->format);
-    return o;
+    return o ? o : check_unread(path, list->format);
 }

@@ -190,18 +190,28 @@ static char *find_pin_file(const char *path)
     return found;
 }
 
-void package_python_check_pin(const char *path, const json_t *environment)
+enum outcome package_python_keep_pinned(const char *path, json_t *candidates)
 {
-    const char *version = package_python_version(environment);
-    char       *file = *version ? find_pin_file(path) : NULL;
-    struct buf  text = {0};
-    char       *pin = file && !textfile_read(file, PIN_MAX, &text, &(struct fault){0}) ? find(PIN, text.data) : NULL;
+    char        *file = json_array_size(candidates) ? find_pin_file(path) : NULL;
+    struct buf   text = {0};
+    char        *pin = file && !textfile_read(file, PIN_MAX, &text, &(struct fault){0}) ? find(PIN, text.data) : NULL;
+    enum outcome o = EXIT_OK;
 
-    if (pin && compare(version, pin, 2))
-        complain("%s asks for Python %s, but the jobs get %s. Choose their Python with --env; `millrace environments` "
-                 "lists the fleet's",
-                 file, pin, version);
+    for (size_t i = pin ? json_array_size(candidates) : 0; i--;) {
+        const json_t *each = json_array_get(candidates, i);
+        const char   *version = package_python_version(each);
+
+        if (!*version || !compare(version, pin, 2))
+            continue;
+        if (json_array_size(candidates) == 1)
+            o = give_up(EXIT_LOCAL,
+                        "%s asks for Python %s, but the jobs would get %s. Add --env %s to accept that; `millrace "
+                        "environments` lists the fleet's",
+                        file, pin, version, text_of(each, "name"));
+        json_array_remove(candidates, i);
+    }
     free(pin);
     free(file);
     buf_free(&text);
+    return o;
 }

@@ -5,6 +5,8 @@
 
 #include <jansson.h>
 
+#include "cli/messages.h"
+
 /* Returns (owned) an array of the environments to try, in order: the first of each version that fits the list's
  * requires-python. If none fits, it has the first that can build, whose builder gives the reason; or it is empty.
  * fleet: the document of GET /environments. */
@@ -13,8 +15,9 @@ json_t *package_python_candidates(const json_t *fleet, const char *list);
 /* Borrowed, such as "3.11.2"; "" until a worker has reported it. */
 const char *package_python_version(const json_t *environment);
 
-/* Warns if the .python-version that applies to the list at path names another minor version than the environment's. */
-void package_python_check_pin(const char *path, const json_t *environment);
+/* Removes the candidates of another minor version than the .python-version that applies to the list at path names.
+ * Refuses if that leaves none. candidates may be NULL. */
+enum outcome package_python_keep_pinned(const char *path, json_t *candidates);
 
 /* Workers may differ. Updates each environment of fleet with its most common variant that can build the list. */
 void package_python_choose_variants(const json_t *fleet, const char *list);

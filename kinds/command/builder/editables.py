@@ -39,7 +39,7 @@ def read_requirements(text: str, uv: Uv) -> Request:
                                         table(project, "scripts")))
     own = {project.name for project in request.projects}  # an index may have a stranger's package of such a name
     needed = [line for line in needed if name_of(line) not in own]
-    _merge(request, projects.read_defined({"dependencies": needed}, _settings(documents), uv))
+    _merge(request, projects.read_dependencies({"dependencies": needed}, _settings(documents), uv))
     return request
 
 

@@ -32,14 +32,13 @@ def read_lock(text: str, uv: Uv) -> Request:
     if not re.fullmatch(requirements.NAME, str(own.get("name", ""))):
         raise BuildError("uv.lock has no project in its own folder: send the output of "
                          "`uv export --package NAME --no-emit-workspace` as a requirements.txt")
+    if changed := stale.changed_dependencies(own, text):
+        raise BuildError(f"uv.lock is stale: it and pyproject.toml differ in {quote(changed[0])}; run `uv lock`")
     Path("uv.lock").write_text(text, encoding="utf-8")
     Path("pyproject.toml").write_text(f'[project]\nname = "{own["name"]}"\nversion = "0"\n', encoding="utf-8")
     request = _read_export(uv.export_lock("--no-default-groups", "--no-emit-project"), packages, uv)
     if "editable" in own["source"]:
         request.projects.insert(0, _project(own, ".", text))
-    if changed := stale.changed_dependencies(own, text):
-        request.warning = (f"uv.lock and pyproject.toml differ in {quote(changed[0])}, and jobs get what is locked; "
-                           "run `uv lock`")
     return request
 
 

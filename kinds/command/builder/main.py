@@ -41,8 +41,6 @@ def main(list_format: str, list_file: str, archive: str, uv_program: str, *limit
         if isinstance(error, OSError) and error.errno in (errno.ENOSPC, errno.EDQUOT):
             return DiskFullError.status
         return error.status if isinstance(error, BuildError) else BuildError.status
-    if request.warning:  # the record has the last lines, and clients look for this prefix
-        sys.stderr.write(f"build warning: {request.warning}\n")
     return 0
 
 

@@ -36,13 +36,7 @@ def read_script(text: str, uv: Uv) -> Request:
                          "`uv add --script FILE PACKAGE`, or send a requirements.txt")
     header = load("\n".join(line[2:] for line in block[1].splitlines()), "the script's header")
     check_python(header.get("requires-python", ""), "the script", uv)
-    request = _read_dependencies(header, table(header, "tool", "uv"), uv)
-    # Release 0.3.0 accepts the name of an index that only the user's machine knows.
-    if ignored := [name for name, url in request.sources.items() if not url]:
-        request.warning = (f"the script does not define the index of {quote(ignored[0])}, so any of the fleet's is "
-                           "used; add its [[tool.uv.index]]")
-    request.sources = {name: url for name, url in request.sources.items() if url}
-    return request
+    return read_dependencies(header, table(header, "tool", "uv"), uv)
 
 
 def read_project(text: str, uv: Uv) -> Request:
@@ -51,20 +45,11 @@ def read_project(text: str, uv: Uv) -> Request:
     project, settings = table(document, "project"), table(document, "tool", "uv")
     check_standard(project, table(document, "tool"))
     check_python(project.get("requires-python", ""), "pyproject.toml", uv)
-    request, name = read_defined(project, settings, uv), name_of(str(project.get("name", "")))
+    request, name = read_dependencies(project, settings, uv), name_of(str(project.get("name", "")))
     if name in map(name_of, request.requirements):  # an index may have a stranger's package of that name
         raise BuildError("the project depends on its own extras: run `uv lock`, and name uv.lock")
     if settings.get("package", "build-system" in document or "scripts" in project):
         request.projects.append(Project(name, str(project.get("version", "")), scripts=table(project, "scripts")))
-    return request
-
-
-def read_defined(project: dict[str, Any], settings: dict[str, Any], uv: Uv) -> Request:
-    """The dependencies of a [project], whose sources must name indexes that the settings define."""
-    request = _read_dependencies(project, settings, uv)
-    for package, url in request.sources.items():
-        if not url:
-            raise BuildError(f"pyproject.toml does not define the index of {quote(package)}: add its [[tool.uv.index]]")
     return request
 
 
@@ -81,8 +66,8 @@ def check_standard(project: dict[str, Any], tools: dict[str, Any]) -> None:
                          f"that has them, or {FREEZE}")
 
 
-def _read_dependencies(project: dict[str, Any], settings: dict[str, Any], uv: Uv) -> Request:
-    """In the result's `sources`, the URL is "" for an index that the settings do not define."""
+def read_dependencies(project: dict[str, Any], settings: dict[str, Any], uv: Uv) -> Request:
+    """project: a [project], or a script's header. settings: its [tool.uv]."""
     for name in settings:
         if name not in FOLLOWED | IGNORED:
             raise BuildError(f"the fleet does not support {quote(name)} in [tool.uv]: remove it, or {LOCK_IT}")
@@ -101,8 +86,10 @@ def _read_dependencies(project: dict[str, Any], settings: dict[str, Any], uv: Uv
         (request.explicit if index.get("explicit") else request.indexes).append(str(index.get("url")))
     for name, sources in table(settings, "sources").items():
         if chosen := _index_name(name_of(name), sources, request, uv):
-            request.sources[name_of(name)] = next((str(one.get("url")) for one in indexes
-                                                   if one.get("name") == chosen), "")
+            urls = [str(one.get("url")) for one in indexes if one.get("name") == chosen]
+            if not urls:
+                raise BuildError(f"[tool.uv] does not define the index of {quote(name)}: add its [[tool.uv.index]]")
+            request.sources[name_of(name)] = urls[0]
     return request
 
 

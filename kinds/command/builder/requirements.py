@@ -49,7 +49,6 @@ class Request:
     sources: dict[str, str] = field(default_factory=dict)  # by name_of a requirement: the URL of its index
     unlisted: dict[str, str] = field(default_factory=dict)  # likewise, of a lock: a listed index may be its mirror
     projects: list[Project] = field(default_factory=list)
-    warning: str = ""  # one short line, which clients show
 
 
 def name_of(requirement: str) -> str:

@@ -165,8 +165,6 @@ class Built(Packages):
             error = JobFailed.from_error(job.id, job.record.get("error", {})) if is_failed else JobCancelled(job.id)
             add_note(error, f"This job was to build the packages of {origin}. No call runs without them.")
             raise error
-        if warning := job.record.get("stderr", {}).get("tail", "").partition("build warning: ")[2]:
-            hazards.warn(warning)
         built: str = self._client.call("PUT", "/packages", result=job.id).json()["id"]
         return built
 

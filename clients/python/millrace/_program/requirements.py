@@ -14,7 +14,6 @@ from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import NamedTuple, Union
 
-from .._pickles import hazards
 from ..packer.encoding import as_utf8
 
 Wanted = Union[str, "os.PathLike[str]", Iterable[str]]
@@ -59,19 +58,19 @@ def read(wanted: Wanted) -> Path | Requirements:
                          "ask the operator to list that index, or send a virtual environment")
     for name, remedy in UNREAD.get(found.form, {}).items():
         if os.path.exists(other := Path(found.origin).with_name(name.format(Path(found.origin).name))):
-            hazards.warn(f"{other} is not read, so the calls may get other versions than you have here: {remedy}.")
-            break
+            raise ValueError(f"{other} would not be read, so the calls could get other versions than you have here: "
+                             f"{remedy}")
     return found
 
 
 def check_pin(requirements: Requirements) -> None:
-    """Warns if the .python-version of the list's project names another minor version than the calls get."""
+    """Raises ValueError if the .python-version of the list's project names another minor version than the calls get."""
     here = "{}.{}".format(*sys.version_info)
     for folder in Path(requirements.origin).resolve().parents if requirements.origin != LIST else ():
         file = folder / ".python-version"
         if (pin := PIN.search(_text_if_readable(file))) and pin[1] != here:
-            hazards.warn(f"{file} asks for Python {pin[1]}, but the calls get this program's, {here}. Start it with "
-                         "that Python, or name the environment with env=.")
+            raise ValueError(f"{file} asks for Python {pin[1]}, but the calls would get this program's, {here}. Start "
+                             "it with that Python, or name the environment with env=")
         if any(map(os.path.exists, (file, folder / "pyproject.toml", folder / ".git"))):
             break
 
@@ -107,9 +106,9 @@ def _read_file(path: Path) -> Requirements:
     if remedy := OTHER_FORMATS.get(path.name) or OTHER_FORMATS.get(suffix):
         raise ValueError(f"the fleet cannot build from {path}: {remedy}")
     if header := SCRIPT_HEADER.search(text := _text_of(path)):
-        if suffix == ".txt":  # it may be meant as a script, as release 0.3.0 read it
-            hazards.warn(f"only the `# /// script` block of {path} is installed, while pip and --packages read only "
-                         "its other lines. Remove the block, or give the file another suffix than .txt.")
+        if suffix == ".txt":
+            raise ValueError(f"{path} has a `# /// script` block, while pip and --packages read only its other lines. "
+                             "Remove the block, or give the file another suffix than .txt")
         return Requirements(str(path), "script", header[0] + "\n")
     if suffix == ".py":
         raise ValueError(f"{path} lists no packages: it has no comment from `# /// script` to `# ///`. Add one with "

@@ -657,10 +657,10 @@ class TestLists:
 
     @pytest.mark.not_core
     @pytest.mark.parametrize("name", ["r.txt", "R.TXT"])
-    def test_a_header_in_a_txt_file_keeps_its_meaning_in_each_client(self, send, here, name):
+    def test_a_header_in_a_txt_file_is_a_comment_for_the_command_and_refused_by_python(self, send, here, name):
         assert send({name: f"{HEADER}b"})[1] == "b\n"
-        with pytest.warns(RuntimeWarning, match="Remove the block"):
-            assert requirements.read(here / name).text == HEADER
+        with pytest.raises(ValueError, match="Remove the block"):
+            requirements.read(here / name)
 
     @pytest.mark.not_core
     @pytest.mark.parametrize("specifiers, chosen", [

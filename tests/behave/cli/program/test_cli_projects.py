@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from builds import PYTHON, UV, needs_uv, wheel
-from cli import JOB, LOCAL, Client
+from cli import JOB, LOCAL, OK, Client
 
 from harness import eventually
 from python_client import millrace
@@ -128,14 +128,13 @@ def test_the_default_index_is_searched_last(user):
 
 
 @pytest.mark.not_core
-def test_a_script_may_name_an_index_that_it_does_not_define(user):
+def test_a_script_must_define_the_index_that_it_names(user):
     user.write({"fit.py": script('dependencies = ["base"]\n[tool.uv]\nsources.base.index = "ours"')})
-    output, said = user.run("fit.py")
-    assert output == "base-1.0" and said.count("[[tool.uv.index]]") == 1
+    assert "[[tool.uv.index]]" in user.run("fit.py", status=JOB)[1]
 
 
 @pytest.mark.not_core
-def test_only_a_stale_lock_gets_a_warning(user):
+def test_only_a_stale_lock_is_refused(user):
     text = PROJECT + """dependencies = [  # why
     "Base (<3.0, >=01.5)",
     "twin >=1.0-RC1 ; python_version > '3'", "cloudpickle",
@@ -147,11 +146,10 @@ optional-dependencies.more = ["model"]
     assert user.run("uv.lock")[1] == ""
     for old, new, name in ("<3.0", "<2", "base"), ('"Base', "#", "base"), ("# why", '"tensor",', "tensor"):
         user.write({"pyproject.toml": text.replace(old, new)})
-        output, said = user.run("uv.lock")
-        assert "base-2.0" in output and said.count(f"differ in '{name}'") == 1
+        assert f"differ in '{name}'; run `uv lock`" in user.run("uv.lock", status=JOB)[1]
     code = "import millrace\nwith millrace.Executor(packages='uv.lock') as fleet: fleet.submit(abs, 1).result()"
-    ended = subprocess.run([PYTHON, "-c", code], env=user.env, capture_output=True, text=True, check=True)
-    assert ended.stderr.count("differ in 'tensor'") == 1
+    ended = subprocess.run([PYTHON, "-c", code], env=user.env, capture_output=True, text=True, check=False)
+    assert ended.returncode and "differ in 'tensor'" in ended.stderr
 
 
 def locked(fleet, name, version, more="", host=None):
@@ -222,9 +220,11 @@ def test_a_project_has_its_own_package_version_and_scripts(user, folder, source)
     assert user.uv("--directory", folder, "run", "fit") == "1.2"
     user.uv("--directory", folder, "export", "--output-file", "pylock.toml")
     user.uv("--directory", folder, "export", "--output-file", "r.txt")
-    for name in "uv.lock", "pyproject.toml", "r.txt":
-        assert user.run(f"{folder}/{name}", "--with", folder, "--", "fit")[0] == "1.2"
     user.run(f"{folder}/pylock.toml", "--with", folder, "--", "python3", "-c", "from my_study import main")
+    Path(folder, "pylock.toml").unlink()
+    for name in "uv.lock", "r.txt", "pyproject.toml":  # the last is refused beside a lock
+        assert user.run(f"{folder}/{name}", "--with", folder, "--", "fit")[0] == "1.2"
+        Path(folder, name).unlink()
 
 
 @pytest.mark.not_core
@@ -274,20 +274,25 @@ def test_an_editable_line_brings_the_dependencies_and_extras_of_its_project(user
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("named, other, text, count", [
+@pytest.mark.parametrize("named, other, text, is_refused", [
     ("a/fit.py", "a/fit.py.lock", "", 1), ("a/fit.py", "a/uv.toml", "", 1), ("a/fit.py", "a/uv.lock", "", 0),
     ("pyproject.toml", "uv.lock", "", 1), ("pyproject.toml", "poetry.lock", "", 1),
     ("a/fit.py", ".python-version", "# why\r\ncpython@3.1.4\r\n", 1), ("pyproject.toml", ".python-version", "3.99", 1),
     ("a/fit.py", ".python-version", f"3.{sys.version_info[1]}.99", 0), ("a/fit.py", ".python-version", "system", 0),
     ("a/fit.py", "../.python-version", "3.99", 0)], ids=range(10))
-def test_a_file_that_decides_versions_here_gets_one_warning(user, named, other, text, count):
+def test_a_file_that_decides_versions_here_is_not_ignored(user, named, other, text, is_refused):
     user.write({"a/fit.py": script(""), "pyproject.toml": PROJECT, other: text})
-    for said in user.run(named, "--", "echo", ":::", "1", "2", verb="sweep")[1], user.warnings_of_executor(named):
-        assert said.count("\n") == said.count(other) == count, said
+    said = user.run(named, "--", "echo", ":::", "1", "2", verb="sweep", status=LOCAL if is_refused else OK)[1]
+    if is_refused:
+        assert other in said
+        with pytest.raises(ValueError, match=re.escape(other)):
+            user.warnings_of_executor(named)
+    else:
+        assert said == user.warnings_of_executor(named) == ""
 
 
 @pytest.mark.not_core
-def test_a_named_environment_ends_the_warning_about_the_version_of_python(user):
+def test_a_named_environment_overrides_the_pinned_version_of_python(user):
     user.write({"fit.py": script(""), ".python-version": "3.99"})
     assert user.run("fit.py", "--env", "python3", "--", "echo")[1] == ""
     assert user.warnings_of_executor("fit.py", env="python3") == ""

@@ -10,7 +10,7 @@ import pytest
 from PIL import Image, PngImagePlugin
 
 from harness import IS_SANITIZED
-from images import FORMATS, chunk, draw, image, jpeg_with, run, save  # noqa: F401 (image is a fixture)
+from images import FORMATS, Refused, chunk, draw, image, jpeg_with, run, save  # noqa: F401 (image is a fixture)
 
 BYTE, TEXT, SHORT, LONG, RATIO, ANY = 1, 2, 3, 4, 5, 7
 SIZES = {TEXT: 1, SHORT: 2, LONG: 4, RATIO: 8, ANY: 1, BYTE: 1}
