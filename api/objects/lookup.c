@@ -3,6 +3,8 @@
 #include "api/objects/lookup.h"
 
 #include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 
 enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l, struct fault *why)
 {
@@ -22,6 +24,23 @@ static enum err find_version(const struct located *at, const struct s3_call *cal
     return !e || e == ERR_BUCKET_DOWN ? e : s3_head(at->bucket, call, at->key, version, why);
 }
 
+/* A job gets an object's stored bytes, which is a surprise if only Content-Encoding shows that they are compressed. */
+static enum err check_encoding(const char *address, const struct object_version *version, struct fault *why)
+{
+    static const char *const extensions[] = {".gz", ".gzip", ".tgz", ".bgz", ".svgz", ".zst", ".zstd", ".br", ".zz"};
+    const char              *dot = strrchr(address, '.');
+
+    if (!*version->encoding)
+        return ERR_OK;
+    for (size_t i = 0; dot && i < sizeof extensions / sizeof *extensions; i++)
+        if (!strcasecmp(dot, extensions[i]))
+            return ERR_OK;
+    return fault_set(why, ERR_BODY,
+                     "%.90s has Content-Encoding: %s, but jobs get the stored bytes; store it uncompressed, or under "
+                     "a key such as NAME.gz if the program decompresses it",
+                     address, version->encoding);
+}
+
 static enum err look_up(struct bucket_task *t, const struct s3_call *call)
 {
     struct lookup *l = (struct lookup *)t;
@@ -33,6 +52,8 @@ static enum err look_up(struct bucket_task *t, const struct s3_call *call)
 
         e = l->start_bytes ? s3_read_start(at->bucket, call, at->key, l->start_bytes, &l->starts[i], version, &t->why)
                            : find_version(at, call, version, &t->why);
+        if (!e)
+            e = check_encoding(l->inputs.addresses[i], version, &t->why);
     }
     if (e || !l->output.bucket)
         return e;

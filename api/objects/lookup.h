@@ -26,7 +26,7 @@ struct lookup {
 /* Checks that the sender may read the inputs. ERR_BUCKET_UNLISTED. */
 enum err lookup_locate(struct gateway *gw, const char *sender, struct lookup *l, struct fault *why) MUST_CHECK;
 
-/* After lookup_locate. Pins l->inputs. Errors as in s3.h. */
+/* After lookup_locate. Pins l->inputs. Errors as in s3.h; ERR_BODY: an input is compressed, and its key hides that. */
 void lookup_start(struct lookup *l, lookup_fn *done, void *ctx);
 
 void lookup_free(struct lookup *l); /* of one from malloc; accepts NULL */

@@ -59,7 +59,7 @@ struct batch {
     bool                 uses_results; /* some line had result= */
     struct denial        denial;       /* of the first job over a quota */
     bool                 is_denial_logged;
-    json_t              *outputs; /* owned: a set of the objects that its jobs write; NULL after the warning */
+    json_t              *outputs; /* owned: the objects that its jobs write -> the job's digest, or "" */
 };
 
 static void on_timer_closed(uv_handle_t *timer) { free(timer->data); }
@@ -75,27 +75,21 @@ static void unref(struct batch *b)
     uv_close((uv_handle_t *)&b->pause, on_timer_closed);
 }
 
-/* Only a warning, since any one of the results may be enough. */
-static void warn_of_shared_output(struct batch *b, const char *output, struct buf *answer)
+static enum err claim_output(void *ctx, const char *output, const char *digest, struct fault *why)
 {
-    char *text;
+    struct batch *b = ((struct answer *)ctx)->batch;
+    const char   *earlier = json_string_value(json_object_get(b->outputs, output));
 
-    if (!json_object_get(b->outputs, output)) {
-        if (json_object_size(b->outputs) < OUTPUTS_MAX) {
-            json_object_set_new(b->outputs, output, json_true());
-            b->outputs_memory += strlen(output) + OUTPUT_MEMORY;
-        }
-        return;
+    if (earlier && (!*digest || strcmp(earlier, digest) != 0))
+        return fault_set(why, ERR_PARAM,
+                         "another job of this batch writes %.120s; give each job an address of its own, in an array "
+                         "with {index}",
+                         output);
+    if (!earlier && json_object_size(b->outputs) < OUTPUTS_MAX) {
+        json_object_set_new(b->outputs, output, json_string(digest));
+        b->outputs_memory += strlen(output) + strlen(digest) + OUTPUT_MEMORY;
     }
-    text = xprintf("several jobs write %s, so only one result stays; give each job an address of its own, in an array "
-                   "with {index}",
-                   output);
-    buf_text(answer, ",\"warning\":");
-    buf_json(answer, text);
-    free(text);
-    json_decref(b->outputs);
-    b->outputs = NULL;
-    b->outputs_memory = 0;
+    return ERR_OK;
 }
 
 static void set_answer(struct answer *a, const struct outcome *o)
@@ -110,10 +104,7 @@ static void set_answer(struct answer *a, const struct outcome *o)
             buf_printf(&text, ",\"retry_after\":%" PRId64, o->denial->retry_s);
         buf_text(&text, "}}\n");
     } else {
-        buf_printf(&text, ",\"id\":\"%s\"%s", o->id, o->is_reused ? ",\"reused\":true" : "");
-        if (o->output && !o->is_reused && a->batch->outputs)
-            warn_of_shared_output(a->batch, o->output, &text);
-        buf_text(&text, "}\n");
+        buf_printf(&text, ",\"id\":\"%s\"%s}\n", o->id, o->is_reused ? ",\"reused\":true" : "");
     }
     a->text = buf_detach(&text);
 }
@@ -237,6 +228,7 @@ static void submit_next(struct batch *b)
     spec.first_denial = &b->denial;
     spec.lookups = b->lookups;
     spec.client = &b->request;
+    spec.claim_output = claim_output;
     spec.group = request_segment(b->request);
     submit_spec(b->request, &spec, on_outcome, a);
     b->uses_results = b->uses_results || b->gw->result_lookups > lookups;

@@ -115,6 +115,15 @@ static void derive_id(struct submit *s)
     s->has_derived_id = true;
 }
 
+enum err identity_claim_output(const struct submit *s, char *const options[JOB_OPTION_COUNT], struct fault *why)
+{
+    const char *output = options[JOB_OPTION_output_object];
+
+    if (!s->claim_output || !output || options[JOB_OPTION_after] || options[JOB_OPTION_result_of])
+        return ERR_OK;
+    return s->claim_output(s->ctx, output, s->msg->digest, why);
+}
+
 static void on_reuse_key(void *ctx, const struct store_reply *reply)
 {
     struct submit *s = ctx;
@@ -127,11 +136,23 @@ static void on_reuse_key(void *ctx, const struct store_reply *reply)
     s->go(s, QUOTA);
 }
 
+static void find_by_content(struct submit *s)
+{
+    struct fault why;
+    char         key[80];
+
+    set_digest(s);
+    snprintf(key, sizeof key, "reuse:%s", s->msg->digest);
+    if (identity_claim_output(s, s->msg->options, &why))
+        submit_fail(s, why.err, why.detail);
+    else
+        store_reuse(store_held(s->gw->store), key, objects_output_etag(s), on_reuse_key, s);
+}
+
 void identity_assign(struct submit *s)
 {
     struct msg *m = s->msg;
     bool        may_reuse = identity_may_reuse(m->options);
-    char        key[80];
 
     if (may_reuse && *m->group) {
         submit_fail(s, ERR_PARAM, "reuse and group do not go together: an earlier job cannot join a group");
@@ -139,10 +160,8 @@ void identity_assign(struct submit *s)
         submit_fail(s, ERR_PARAM, "reuse and callback do not go together: an earlier job does not end again");
     } else if (s->is_check) {
         s->go(s, RECORD);
-    } else if (may_reuse) { /* by content */
-        set_digest(s);
-        snprintf(key, sizeof key, "reuse:%s", m->digest);
-        store_reuse(store_held(s->gw->store), key, objects_output_etag(s), on_reuse_key, s);
+    } else if (may_reuse) {
+        find_by_content(s);
     } else if (*m->idempotency) {
         if (*s->stated_digest)
             set_stated_digest(s);

@@ -8,4 +8,8 @@
 void identity_assign(struct submit *s); /* continues through s->go */
 bool identity_may_reuse(char *const options[JOB_OPTION_COUNT]);
 
+/* ERR_PARAM: another job of the batch writes the same object. A job that waits for others may replace their output. */
+enum err identity_claim_output(const struct submit *s, char *const options[JOB_OPTION_COUNT],
+                               struct fault *why) MUST_CHECK;
+
 #endif

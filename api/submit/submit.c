@@ -208,8 +208,6 @@ static void answer_sender(struct submit *s)
     }
     if (!s->is_check)
         refusals_count(s->gw, s->outcome.err);
-    if (!s->msg->options[JOB_OPTION_after])
-        s->outcome.output = s->msg->options[JOB_OPTION_output_object];
     if (s->fn)
         s->fn(s->ctx, &s->outcome);
     submit_free(s);
@@ -295,10 +293,13 @@ static void start_spec(struct submit *s, const struct job_spec *spec, submit_fn 
     s->ctx = ctx;
     s->first_denial = spec->first_denial;
     s->client = spec->client;
+    s->claim_output = spec->claim_output;
     s->is_check = spec->is_check;
     spill_keep_order(s->spill, spec->lookups);
     s->gw->submits++;
-    if (message_read_spec(s, spec, &why))
+    /* Before any step that waits, so that the later line of a batch is refused. With reuse, the digest is needed. */
+    if (message_read_spec(s, spec, &why) ||
+        (!identity_may_reuse(s->options.values) && identity_claim_output(s, s->options.values, &why)))
         submit_fail(s, why.err, why.detail);
     else
         go(s, NAMES);

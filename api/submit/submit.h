@@ -11,6 +11,10 @@
 
 typedef enum err set_param_fn(void *job, const char *name, const char *value, struct fault *why);
 
+/* Refuses a job whose output object another job writes. digest: of a job with reuse=1, which is the same job as another
+ * with that digest; otherwise "". */
+typedef enum err claim_output_fn(void *ctx, const char *output, const char *digest, struct fault *why);
+
 /* Borrowed for the call. */
 struct job_spec {
     const char *kind;
@@ -31,6 +35,8 @@ struct job_spec {
 
     /* Points to the request, or to NULL once that is gone; borrowed until the outcome. May be NULL. */
     struct request *const *client;
+
+    claim_output_fn *claim_output; /* gets the ctx of the submit. May be NULL */
 };
 
 /* Borrowed for the callback. */
@@ -38,7 +44,6 @@ struct outcome {
     enum err             err;    /* ERR_OK: accepted */
     const char          *detail; /* of an error */
     const char          *id, *kind, *state;
-    const char          *output;    /* the object that the job writes, unless it waits for other jobs; or NULL */
     bool                 is_held;   /* the message is in the outbox */
     bool                 is_reused; /* reuse=1 found an earlier job */
     const struct denial *denial;    /* if the quota refused the job */

@@ -61,10 +61,11 @@ struct submit {
     struct request *const *client;     /* as in job_spec */
     int64_t                arrival_ms; /* of that request */
 
-    submit_fn     *fn; /* NULL without a job spec, from which the next fields come */
-    void          *ctx;
-    struct denial *first_denial;
-    bool           is_check;
+    submit_fn       *fn; /* NULL without a job spec, from which the next fields come */
+    void            *ctx;
+    struct denial   *first_denial;
+    claim_output_fn *claim_output;
+    bool             is_check;
 
     const struct kind_spec *kind;
     int                     kind_id;

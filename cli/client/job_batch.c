@@ -76,10 +76,6 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
                  text_of(error, "code"), text_of(error, "detail"), http_upgrade_advice(text_of(error, "detail")));
     if (error && b->worst < EXIT_REFUSED)
         b->worst = EXIT_REFUSED;
-    if (*text_of(answer, "warning") && !b->has_warned) {
-        b->has_warned = true;
-        complain("warning: %s", text_of(answer, "warning"));
-    }
     b->accepted += !error;
     if (b->is_quiet)
         return;

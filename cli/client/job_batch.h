@@ -25,8 +25,7 @@ struct job_batch {
     int          limit;    /* jobs in the next request; shrinks after a 429 */
     int64_t      accepted; /* jobs so far */
     bool         is_quiet; /* prints no ids */
-    bool         has_warned;
-    json_t      *missing; /* borrowed array, or NULL: gets the numbers of jobs refused with no-object, unreported */
+    json_t      *missing;  /* borrowed array, or NULL: gets the numbers of jobs refused with no-object, unreported */
     enum outcome worst;
     char         own_key[JOB_ID_BYTES];
 };

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import warnings
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
@@ -56,8 +55,6 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
             request = Request("POST", f"{path}?first={number}", {"Idempotency-Key": key}, body)
             limit = min(2 * limit, JOBS_MAX)
             for taken, answer in enumerate(_answers(gateways.send(request, check=_server_error))):
-                if "warning" in answer:
-                    warnings.warn(answer["warning"], RuntimeWarning, stacklevel=2)
                 error = answer.get("error")
                 refused = Refused.from_problem(error["status"], error) if error else None
                 if refused and refused.status == OVER_LIMIT and (waits_for_bytes or refused.subject != "bytes"):

@@ -437,13 +437,15 @@ def test_output_of_unknown_type__gets_the_type_of_its_key(user):
         assert user.server.call("head_object", Bucket=user.bucket, Key=key)["ContentType"] == expected
 
 
-def test_content_encoding__gets_one_warning_unless_the_key_shows_it(user):
+def test_content_encoding__is_refused_unless_the_key_shows_it(user):
     packed, count = gzip.compress(b"1,2\n"), ("--", "wc", "-c")
     for key, encoding in ("in/a.csv", "gzip"), ("in/b.csv", "gzip"), ("c.csv.gz", "gzip"), ("d.csv", "utf-8"):
         user.server.call("put_object", Bucket=user.bucket, Key=key, Body=packed, ContentEncoding=encoding)
     for words in (("run", "-f", f"{user.url}/in/a.csv", *count), ("map", f"{user.url}/in", "out", *count),
                   ("sweep", "-p", f"input={user.url}/in/{{1}}.csv", *count, ":::", "a", "b")):
-        assert user.run(*words).stderr.count("Content-Encoding: gzip") == 1, words
+        assert "Content-Encoding: gzip" in user.run(*words, status=JOB if "map" in words else REFUSED).stderr, words
+    late = user.run("run", "-p", "delay=1", "-f", f"{user.url}/in/a.csv", *count, status=JOB)
+    assert "Content-Encoding: gzip" in late.stderr
     for key in "c.csv.gz", "d.csv":
         done = user.run("run", "-f", f"{user.url}/{key}", *count)
         assert (int(done.stdout), done.stderr) == (len(packed), "")
@@ -457,13 +459,15 @@ def test_folder_markers__are_no_inputs_but_other_empty_objects_are(user):
     assert sorted(os.path.splitext(name)[0] for name in outputs(user.folder / "out")) == sorted(empty + files)
 
 
-def test_batch_whose_jobs_write_one_object__gets_one_warning(user):
-    def line(key, **more):
-        params = {"iterations": 1, "output_object": f"{user.url}/{key}"}
-        return json.dumps({"kind": "hash", "input": "x", "params": params, **more}) + "\n"
+def test_batch_whose_jobs_write_one_object__accepts_only_the_first(user):
+    def line(key, text="x", reuse=0, **more):
+        params = {"iterations": 1, "output_object": f"{user.url}/{key}", "reuse": reuse}
+        return json.dumps({"kind": "hash", "input": text, "params": params, **more}) + "\n"
 
-    for key, warnings in ("one", 1), ("{index}", 0):
-        answers = user.fleet.call("POST", "/jobs", data=line(key, array="1-3")).text
-        assert (answers.count('"id"'), answers.count("several jobs write")) == (3, warnings)
+    for body, accepted in ((line("one", array="1-3"), 1), (line("{index}", array="1-3"), 3),
+                           (line("same", reuse=1, array="1-3"), 3), (line("other", "{index}", 1, array="1-3"), 1)):
+        answers = user.fleet.call("POST", "/jobs", data=body).text
+        assert (answers.count('"id"'), answers.count("another job of this batch")) == (accepted, 3 - accepted), body
     (user.folder / "lines").write_text(line("a") + line("b") + line("a"))
-    assert f"several jobs write {user.url}/a," in user.run("submit", "--jobs", "lines").stderr
+    said = user.run("submit", "--jobs", "lines", status=REFUSED).stderr
+    assert f"job 3: 400 bad-parameter: another job of this batch writes {user.url}/a;" in said

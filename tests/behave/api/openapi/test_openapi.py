@@ -27,7 +27,7 @@ LARGE = bytes(300_000)  # too large for an AMQP message
 # Fields that appear only after failures which a test of a whole fleet cannot cause in reasonable time.
 RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_attempt_at", "Job.resumed_from",
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
-        "Job.process", "Ready.refusal", "Job.warning", "JobResult.warning", "JobAnswer.warning",
+        "Job.process", "Ready.refusal", "Job.warning", "JobResult.warning",
         "Job.oom_kill", "JobResult.oom_kill", "Job.overcommitted", "JobResult.overcommitted", "Overcommitted.used",
         "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted", "Why.broker"}
 # These need an S3 server, and have a test of their own.
