@@ -45,8 +45,6 @@ class Daemons:
             env["MILLRACE_AMQP_URL" if isinstance(server, RabbitMQ) else "MILLRACE_REDIS_URL"] = server.url
         env.setdefault("MILLRACE_BLOB_DIR", self._folder.file("blobs"))
         env.setdefault("MILLRACE_SCALE_HORIZON_SECONDS", str(scaler.HORIZON_SECONDS))
-        if not env.get("MILLRACE_RETENTION_SECONDS", "").strip():
-            env.setdefault("MILLRACE_UNFETCHED_SECONDS", "30d")
         env["MILLRACE_PORT"] = str(self._options.port)
         env.update(self._options.worker_settings)
         if shared:

@@ -10,6 +10,7 @@ INTERFACE = [
     "setting MILLRACE_IDLE_SECONDS: its default was 60, is 75",
     # 0.7.0
     "setting MILLRACE_ONE_OWNER: its default was 1, is 0",
+    "setting MILLRACE_UNFETCHED_SECONDS: its default was 0, is 2592000",
     "events: file-not-followed is missing",
     "events: store-not-durable is missing",
     "events: store-not-guarded is missing",

@@ -535,6 +535,8 @@ class Fleet:
                 if not key.startswith(("MILLRACE_", "OPENBLAS_", "OMP_"))}
         shared = {"MILLRACE_AMQP_URL": self.servers.amqp_url, "MILLRACE_REDIS_URL": self.servers.redis_url,
                   "MILLRACE_BLOB_DIR": self.blob_dir}
+        if binary == "millrace-api":  # a record then has one time of expiry, unless a test asks for the longer one
+            shared["MILLRACE_RETENTION_SECONDS"] = 86400
         settings = {key: str(value) for key, value in {**shared, **self._env, **env}.items()}
         return Program(name, [os.path.join(self.build, binary), *arguments], {**kept, **settings},
                        os.path.join(self._folder, f"{name}.log"))

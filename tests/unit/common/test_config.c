@@ -122,6 +122,22 @@ static void config__default_time_limit_may_not_exceed_the_largest(void **state)
     assert_int_equal(config_load(&s, &why), ERR_OK);
 }
 
+static void config__unfetched_results_stay_for_30_days_unless_a_retention_is_chosen(void **state)
+{
+    struct settings s;
+    struct fault    why;
+
+    (void)state;
+    assert_int_equal(config_load(&s, &why), ERR_OK);
+    assert_int_equal(s.unfetched_s, 30 * 86400);
+    setenv("MILLRACE_RETENTION_SECONDS", "1h", 1);
+    assert_int_equal(config_load(&s, &why), ERR_OK);
+    assert_int_equal(s.unfetched_s, 0);
+    setenv("MILLRACE_UNFETCHED_SECONDS", "2h", 1);
+    assert_int_equal(config_load(&s, &why), ERR_OK);
+    assert_int_equal(s.unfetched_s, 7200);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -131,6 +147,7 @@ int main(void)
         cmocka_unit_test_setup(config__malformed_values_are_refused_by_name, clean),
         cmocka_unit_test_setup(config__an_unknown_name_is_refused, clean),
         cmocka_unit_test_setup(config__default_time_limit_may_not_exceed_the_largest, clean),
+        cmocka_unit_test_setup(config__unfetched_results_stay_for_30_days_unless_a_retention_is_chosen, clean),
     };
 
     return cmocka_run_group_tests_name("config", tests, NULL, NULL);
