@@ -2,7 +2,6 @@
 """Variables of a job of the kind run: where they arrive, where they must not, and which are refused."""
 
 import json
-import os
 import subprocess
 
 import psutil
@@ -97,7 +96,9 @@ def test_value_in_the_exception_of_a_call__is_replaced_by_its_name(fleet):
 def test_value_that_a_killed_program_has_printed__is_not_in_its_record(fleet):
     job = submit(fleet, "sh", "-c", "echo $TOKEN; sleep 600", set=f"TOKEN={SECRET}").json()["id"]
     eventually(lambda: SECRET in fleet.call("GET", f"/jobs/{job}/output", headers=KEY).text, 60)
-    os.kill(fleet.workers[0].executors()[0], 9)
+    worker = psutil.Process(fleet.workers[0].pid)  # it may have other children than this job's executor
+    sleep, = eventually(lambda: descendants_called("sleep", worker), 60)
+    next(process for process in sleep.parents() if process.ppid() == worker.pid).kill()
     assert eventually(lambda: fleet.job(job)["attempts"][0].get("said"), 60) == "${TOKEN}"
     assert fleet.call("DELETE", f"/jobs/{job}", headers=KEY).ok
 
