@@ -41,6 +41,7 @@ def run_pytest(folder, text, part, *more):
     ended = subprocess.run([sys.executable, "-m", "pytest", "-p", "selection", "-p", "cpu_times", f"--part={part}",
                             "--junit-xml=junit.xml", *more], cwd=folder, capture_output=True, text=True, check=False,
                            env={"PYTHONPATH": os.pathsep.join(sys.path),
+                                "PYTEST_DEBUG_TEMPROOT": str(folder),  # or it deletes the files of earlier runs
                                 "PYTHONDONTWRITEBYTECODE": "1",
                                 "PATH": os.defpath})
     return ended, {outcome.test.removeprefix("test_"): outcome for outcome in outcomes.of_pytest(folder / "junit.xml")}
