@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python client of Millrace. docs/guide/python.md is the manual, and README.md describes the modules."""
 from .client import Client
-from .errors import (GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, ResultInBucket, UnknownCall,
-                     WrongPython)
+from .errors import (DiffersFromLocal, GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, ResultInBucket,
+                     UnknownCall, WrongPython)
 from .executor import Executor
 from .group import Group
 from .job import Job
@@ -14,6 +14,6 @@ from .progress import report_progress
 from .spawned import SpawnedCall, SpawnOptions
 
 __version__ = "0.7.0"
-__all__ = ["CallResult", "Client", "Executor", "GatewayAway", "Group", "Job", "JobCancelled", "JobFailed",
-           "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "ResultInBucket", "SpawnOptions",
-           "SpawnedCall", "UnknownCall", "WrongPython", "report_progress"]
+__all__ = ["CallResult", "Client", "DiffersFromLocal", "Executor", "GatewayAway", "Group", "Job", "JobCancelled",
+           "JobFailed", "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused", "ResultInBucket",
+           "SpawnOptions", "SpawnedCall", "UnknownCall", "WrongPython", "report_progress"]

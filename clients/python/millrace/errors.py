@@ -4,6 +4,7 @@
     MillraceError
         GatewayAway    no gateway is reachable, or all kept failing; also a ConnectionError
         Refused        a gateway refused the request; docs/reference/errors.md has .status, .code, .subject, .detail
+        DiffersFromLocal  a call would give, or gave, another result than in a local pool, or its files are lost
         JobFailed      the job ended without a result; .cause, .code, .detail and .output give the reason
         JobCancelled   the job was cancelled
         ResultInBucket the job wrote its result to an object, which .written describes
@@ -130,6 +131,10 @@ class UnknownCall(MillraceError, LookupError):
 
 class WrongPython(MillraceError):
     """Functions are sent as bytecode, so the workers need the same Python version."""
+
+
+class DiffersFromLocal(MillraceError):
+    """A call lacks something that it would have in a local pool, or what it writes is lost."""
 
 
 class Advice(Exception):

@@ -57,11 +57,14 @@ class Executor(concurrent.futures.Executor):
     fresh                starts a new process for each job; otherwise a slot keeps its process for the next job
     env                  the environment on the workers (docs/guide/programs.md). Default: the best for this Python
     files                files and folders that the functions read or import; imported modules are sent automatically
-    collect              a folder for the files that the calls write below their working directory
+    collect              a folder for the files that the calls write below their working directory; False discards
+                         them. By default, a call that leaves a file raises DiffersFromLocal
     packages             the installed packages for the calls, instead of the environment's: "local" for this virtual
                          environment, or the path of one; for the fleet to build, a list of requirements or the path of
                          a requirements.txt, pyproject.toml, lock or script (PEP 723). The constructor waits for them
     variables            environment variables for the calls
+    accept_differences   returns values although the calls lacked something that they have locally, such as a variable
+                         or a file. By default, such a call raises DiffersFromLocal
     progress             shows tqdm progress bars
     patience             seconds to keep retrying a request while no gateway accepts it
     parameters           for each job, such as timeout="6h" or memory="12G". Default: one hour and 4 GiB. With
@@ -74,8 +77,8 @@ class Executor(concurrent.futures.Executor):
                  max_workers: int | None = None, max_tasks_per_child: int | None = None, mp_context: object = None,
                  fresh: bool = False, env: str | None = None, files: Iterable[str | os.PathLike[str]] = (),
                  packages: requirements.Wanted | None = None, variables: Mapping[str, str] | None = None,
-                 collect: str | os.PathLike[str] | None = None, progress: bool = False,
-                 patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
+                 collect: str | os.PathLike[str] | Literal[False] | None = None, accept_differences: bool = False,
+                 progress: bool = False, patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
         refuse_import_on_worker()
         if url is not None and not isinstance(url, str):
             url, max_workers = None, url
@@ -89,7 +92,9 @@ class Executor(concurrent.futures.Executor):
         setup = None if initializer is None else functools.partial(initializer, *initargs)
         self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters,
                                 None if packages is None else requirements.read(packages),
-                                Variables({} if variables is None else variables), progress, _folder(collect))
+                                Variables({} if variables is None else variables), progress,
+                                None if collect is False else _folder(collect), collect is False,
+                                not accept_differences)
         self._client = Client(url, key, patience=patience)
         self._client._gateways.refuse_other_users()  # results are pickles, and loading one can run any code
         self._limit = max_workers
@@ -310,7 +315,7 @@ def _runs_no_code(iterable: Iterable[Any]) -> bool:
 
 def _folder(collect: str | os.PathLike[str] | None) -> Path | None:
     if collect is not None and not isinstance(collect, (str, os.PathLike)):
-        raise TypeError(f'collect must be the path of a folder, such as ".", not {collect!r}')
+        raise TypeError(f'collect must be the path of a folder, such as ".", or False, not {collect!r}')
     if collect == "" or str(collect).startswith("s3:/"):
         raise ValueError(f'collect must be a local folder, such as ".", not {collect!r}')
     return None if collect is None else Path(collect).expanduser().resolve()

@@ -2,7 +2,6 @@
 """Group: jobs that are awaited and cancelled together (docs/guide/groups.md)."""
 from __future__ import annotations
 
-import warnings
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from ._http.body import Data
 from ._http.patience import Wait, cleanup
 from .durations import Duration
+from .errors import MillraceError
 from .job import Job
 
 if TYPE_CHECKING:
@@ -71,7 +71,8 @@ class Group:
     def as_completed(self, timeout: Duration | None = None) -> Iterator[Job]:
         """Yields each job as it ends, in any state, until the group has ended.
 
-        A job whose record is gone has the state "expired". Warns at the end if jobs may have been missed.
+        A job whose record is gone has the state "expired". Raises MillraceError at the end if it may have missed
+        jobs.
         """
         after = count = 0
         completed: OrderedDict[str, None] = OrderedDict()
@@ -86,9 +87,9 @@ class Group:
                 with wait:
                     self.refresh()
                 if self.record.get("incomplete") or count < self.record["jobs"]["accepted"]:
-                    warnings.warn(f"group {self.id} may have had more than these {count} jobs: Redis lost its data, or "
-                                  "the group has forgotten its first ends. Ask for the other jobs by their ids",
-                                  RuntimeWarning, stacklevel=2)
+                    raise MillraceError(f"group {self.id} may have had more than these {count} jobs: Redis lost its "
+                                        "data, or the group has forgotten its first ends. Ask for the other jobs by "
+                                        "their ids")
                 return
         raise TimeoutError(f"group {self.id} has unfinished jobs, or is not closed")
 

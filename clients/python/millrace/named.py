@@ -9,11 +9,11 @@ from typing import Generic, TypeVar
 from ._executor.delivery import Delivery
 from ._executor.named_sending import Layout, PlannedJob, Sender
 from ._executor.slots import Slots
-from ._pickles import hazards
 from ._pickles.records import Series, Setup
+from ._warn import warn
 from .durations import Duration
 from .group import Group
-from .named_ends import Chain, Chains, describe_missing
+from .named_ends import Chain, Chains
 from .named_results import ArgumentsGone, CallResult, Reader
 from .progress import Progress
 
@@ -33,8 +33,6 @@ class NamedMap(Generic[T]):
         self._was_read = False  # to its end
         if sender.delivery.collector:
             sender.delivery.collector.begin_map()
-        if missing := describe_missing(group):
-            hazards.warn(missing)
 
     def __repr__(self) -> str:
         return f"<NamedMap {self.group.name!r} of {len(self)} calls, group {self.group.id}>"
@@ -58,14 +56,15 @@ class NamedMap(Generic[T]):
         return self._read(self._chains(timeout).as_ended())
 
     def failures(self, timeout: Duration | None = None) -> list[CallResult[T]]:
-        """Waits for all calls. Returns those that raised, or whose job failed or was cancelled, in order."""
+        """Waits for all calls. Returns those whose result() raises, in order."""
         return sorted(self._read(self._chains(timeout).as_ended(), only_failed=True), key=lambda call: call.index)
 
     def rerun(self, function: Callable[..., T], timeout: Duration | None = None) -> NamedMap[T]:
         """Submits the calls of failures() again with this function.
 
         They keep their packages, environment, initializer and files unless the executor has its own. Raises
-        MillraceError if the fleet has lost those packages, or if the executor lacks variables that the calls had.
+        MillraceError if the fleet has lost those packages, or if the executor lacks variables that the calls had;
+        DiffersFromLocal if they would lack something else.
 
         Returns this map when the fleet has them. Their outcomes replace the old ones, for all readers.
         """
@@ -117,5 +116,5 @@ def _with_arguments(failed: Iterable[CallResult[T]]) -> Iterator[CallResult[T]]:
         except ArgumentsGone:
             skipped += [call.index for call in calls]
     if skipped:
-        hazards.warn(f"{len(skipped)} failed calls, the first with the index {skipped[0]}, are not run again, because "
-                     "the fleet no longer has their arguments. Pass those to a new map.")
+        warn(f"{len(skipped)} failed calls, the first with the index {skipped[0]}, are not run again and stay failed, "
+             "because the fleet no longer has their arguments. Pass those to a new map.")

@@ -115,7 +115,7 @@ class Chains:
             self._idle = None
             return
         if self._has_stopped():
-            raise MapIncomplete(describe_missing(self._group) or (
+            raise MapIncomplete(_describe_missing(self._group) or (
                 f"the fleet no longer has {missing} of the {self._jobs} jobs of the map {self._group.name!r}: they "
                 "have expired or were deleted, or Redis has lost its data. as_completed() gives the other results. "
                 "Start a new map for the rest; retain= keeps it for longer"))
@@ -137,7 +137,7 @@ class Chains:
         return False
 
 
-def describe_missing(group: Group) -> str | None:
+def _describe_missing(group: Group) -> str | None:
     """Explains that the fleet has not got all jobs, if that is so."""
     accepted, size = group.record["jobs"]["accepted"], group.record.get("size") or 0
     if accepted >= size:

@@ -19,8 +19,9 @@ from ._executor.results import download, head_of_success, show_output
 from ._pickles import hazards
 from ._pickles.portable import CopyUnpickler, Found, Table, read_initializer
 from ._pickles.records import Outcome, Setup, State
+from ._warn import warn
 from ._worker.named_calling import find_pack
-from .errors import GatewayAway, JobFailed, MillraceError, Refused
+from .errors import DiffersFromLocal, GatewayAway, JobFailed, MillraceError, Refused
 from .named_ends import Chain
 
 if TYPE_CHECKING:
@@ -68,7 +69,7 @@ class CallResult(Generic[T]):
         return value
 
     def exception(self) -> BaseException | None:
-        """The call's own, or JobFailed or JobCancelled, or the reason why its value cannot be unpickled here."""
+        """The call's own, JobFailed, JobCancelled, DiffersFromLocal, or why its value cannot be unpickled here."""
         return self._outcome.error
 
     @property
@@ -143,7 +144,8 @@ class Reader:
 
     def _has_only_returned(self, end: End) -> bool:
         try:
-            return end.is_large and bool(head_of_success(self._client, end.job))
+            line = end.is_large and head_of_success(self._client, end.job)
+            return bool(line and not json.loads(line).get("is_doubtful"))
         except Refused as refused:
             if refused.status not in GONE:
                 raise
@@ -167,19 +169,23 @@ class Reader:
         if not has_failed_ones and all(arguments for _, _, arguments in notes):
             return
         setup, outcomes = self._setup(job, head), []
-        for entry, (number, (key, copies), arguments) in zip(unpacking.entries(head, start, job), notes):
-            if not arguments and self._only_failed:
-                yield number, None
-                continue
-            outcomes.append(unpacking.outcome(data, entry, self._sender.definitions.get(key) or Found(copies)))
-            if not arguments or has_failed_ones:
-                load = functools.partial(self._submitted, job, setup, *arguments) if arguments else None
-                yield number, CallResult(number, job, outcomes[-1], load)
+        for entry, (_, (key, copies), arguments) in zip(unpacking.entries(head, start, job), notes):
+            outcomes.append(Outcome(None, None, entry[1]) if not arguments and self._only_failed else
+                            unpacking.outcome(data, entry, self._sender.definitions.get(key) or Found(copies)))
         report = unpacking.report(head, outcomes)
-        if not collected and not self._only_failed and head.get("collected", {}).get("files"):
-            hazards.warn("the fleet has files that these calls wrote. To get them, read the map through "
-                         "Executor(collect=FOLDER).attach().")
-        self._sender.explain(collected.without_own_files(report) if collected else report, setup, states_in(head))
+        is_wanted = not self._only_failed and not self._sender.delivery.options.discards_files
+        if not collected and is_wanted and head.get("collected", {}).get("files"):
+            warn("the fleet has files that these calls wrote. To get them, read the map through "
+                 "Executor(collect=FOLDER).attach().")
+        self._sender.explain(collected.without_own_files(report) if collected else report, setup, state_in(head))
+        for outcome, (number, _, arguments) in zip(outcomes, notes):
+            if arguments and has_failed_ones:
+                load = functools.partial(self._submitted, job, setup, *arguments)
+                yield number, CallResult(number, job, outcome, load)
+            elif isinstance(outcome.error, DiffersFromLocal) and not arguments:
+                yield number, CallResult(number, job, outcome, functools.partial(self._submitted_in_pack, job, number))
+            elif not arguments:
+                yield number, None if self._only_failed else CallResult(number, job, outcome, None)
 
     def _setup(self, job: str, head: dict[str, Any]) -> Setup:
         """Without "setup", an earlier client has sent the job. Its record has all but the variables."""
@@ -202,7 +208,7 @@ class Reader:
         """Only the pack has it: initargs may be large, or secret."""
         if setup.has_initializer is False:
             return None
-        remedy = "If they depend on that, attach the map with Executor(initializer=)."
+        remedy, is_strict = "Attach the map with Executor(initializer=).", self._sender.delivery.options.is_strict
         try:
             call, _ = next(iter(self._pack(job)[1].values()))
             initializer, is_fragile = read_initializer(self._open((), *call[0]))
@@ -210,13 +216,15 @@ class Reader:
             raise
         except Exception as error:
             is_gone = isinstance(error, ArgumentsGone)
-            if setup.has_initializer or not is_gone:
+            if is_strict and (setup.has_initializer or not is_gone):
                 cause = "has expired with their upload" if is_gone else f"cannot be read here ({error!r})"
-                hazards.warn(f"these calls run again without their initializer, which {cause}. {remedy}")
+                raise hazards.difference(f"these calls would run again without their initializer, which {cause}. "
+                                         f"{remedy}") from None
             return None
-        if is_fragile:
-            hazards.warn("these calls run again with a copy of their initializer, and may miss its changes to "
-                         f"enclosing variables and to objects from `from module import NAME`. {remedy}")
+        if is_fragile and is_strict:
+            raise hazards.difference("these calls would run again with a copy of their initializer, and miss its "
+                                     "changes to enclosing variables and to objects from `from module import NAME`. "
+                                     f"{remedy}")
         return initializer
 
     def _load_parameters(self, job: str) -> Any:
@@ -258,8 +266,11 @@ def setup_in(head: dict[str, Any], env: str, packages: str | None, variables: Se
     return Setup(env, packages, tuple(variables), **origin)
 
 
-def states_in(head: dict[str, Any]) -> list[State]:
-    return [State(frozenset(), variables, names, None) for variables, names in head.get("states", ())]
+def state_in(head: dict[str, Any]) -> State:
+    """Returns what the worker has found to differ from the sender's states. No mark is negative."""
+    states = head.get("states", ())
+    return State(frozenset(), {place: number for variables, _ in states for place, number in variables.items()},
+                 {name: -1 for _, names in states for name in names}, None)
 
 
 def _taken(download_ahead: Transfer[Chain], chain: Chain) -> Chain:

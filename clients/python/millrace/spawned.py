@@ -25,7 +25,7 @@ from ._pickles.records import Call, Outcome
 from .durations import Duration
 from .errors import JobFailed, MillraceError, Refused, UnknownCall
 from .job import Job
-from .named_results import setup_in, split_result, states_in
+from .named_results import setup_in, split_result, state_in
 
 T = TypeVar("T")
 ID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
@@ -102,7 +102,8 @@ class SpawnedCall(Generic[T]):
     def result(self, timeout: Duration | None = None) -> T:
         """Waits, and returns what the function has returned, or raises its exception. Any process can repeat this.
 
-        Raises TimeoutError while the call goes on, and JobFailed or JobCancelled if its job has no result.
+        Raises TimeoutError while the call goes on, JobFailed or JobCancelled if its job has no result, and
+        DiffersFromLocal in place of a value that a local call might not have returned.
         """
         outcome = self._wait(timeout)
         if outcome.error is not None:
@@ -142,7 +143,8 @@ class SpawnedCall(Generic[T]):
         (entry,) = unpacking.entries(head, start, self.id)
         outcome = unpacking.outcome(data, entry, self._definitions or Found(copies))
         sender, has_returned = self._spawner.sender, entry[0]
-        sender.explain(unpacking.report(head, [outcome]), setup_in(head, *head["setup"]), states_in(head))
+        sender.explain(report := unpacking.report(head, [outcome]), setup_in(head, *head["setup"]), state_in(head))
+        (outcome,) = report.outcomes
         if not has_returned:  # only the record has the exception's line
             self.refresh()
         else:

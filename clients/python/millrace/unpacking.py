@@ -59,8 +59,10 @@ def entries(head: dict[str, Any], start: int, job: str) -> Iterator[Entry]:
 
 def report(head: dict[str, Any], outcomes: list[Outcome]) -> Report:
     variables = {tuple(place): fingerprint for place, fingerprint in head["variables"]}
+    read = head["missing"]  # 0.6.0 listed only names
     return Report(outcomes, head["cost"], head["late"], head["size"], head["numpy"], FileUse(*head["files"]), variables,
-                  head["missing"], head.get("packages", {}), head.get("outside", []))
+                  read if isinstance(read, dict) else dict.fromkeys(read), head.get("packages", {}),
+                  head.get("outside", []), head.get("writers"), head.get("missed_before", []))
 
 
 def value_at(result: memoryview, spans: Sequence[Span], definitions: Sequence[Any]) -> Any:

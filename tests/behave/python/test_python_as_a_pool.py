@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A function gives the same result on the fleet as in a local ProcessPoolExecutor, or the user gets a warning or error.
+"""A function gives the same result on the fleet as in a local ProcessPoolExecutor, or it raises.
 functions/script.py has the cases; TestScripts covers behaviour that a local pool does not define."""
 import hashlib
 import json
@@ -59,7 +59,7 @@ def in_a_pool(no_workers, tmp_path_factory):
 @pytest.mark.parametrize("way, sandbox", [
     *((way, "namespaces") for way in ("submit", "map", "named", "attach", "rerun", "Pool")),
     pytest.param("submit", "landlock", marks=pytest.mark.skipif(LANDLOCK < 1, reason="this kernel has no Landlock"))])
-def test_functions_give_the_pools_result_or_a_warning(no_workers, in_a_pool, way, sandbox, tmp_path):
+def test_functions_give_the_pools_result_or_an_error(no_workers, in_a_pool, way, sandbox, tmp_path):
     within = {"within": lacking("namespaces")} if sandbox == "landlock" else {}
     worker = no_workers.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=1, **within)
     try:
@@ -141,7 +141,7 @@ with millrace.Executor() as fleet:
 """)
 
     @pytest.mark.not_core
-    def test_a_time_zone_that_the_user_has_chosen_gets_no_warning(self, run):
+    def test_a_time_zone_that_the_user_has_chosen_stays(self, run):
         run("""
 import os, time, millrace
 def set_zone(zone):
@@ -203,23 +203,71 @@ with millrace.Executor() as fleet:
 assert counts == [1, 2, 3], counts
 """)
 
-    @pytest.mark.not_core
-    def test_a_scratch_file_that_is_read_back_gets_no_warning(self, run):
+    def test_every_call_that_differs_raises_unless_that_is_accepted(self, run, tmp_path):
+        (tmp_path / "rate.txt").write_text("19")
+        (tmp_path / "shop.py").write_text("""
+import functools, os
+@functools.cache
+def rate():
+    return 19 if os.path.exists("rate.txt") else 0
+@functools.cache
+def mode():
+    return os.environ.setdefault("MODE", "development")
+def call(function):
+    return function()
+def save(number):
+    return number % 2 and open("out.txt", "w").write("1")
+""")
         run("""
-import pathlib, tempfile, warnings, millrace
-def through_a_file(text):
-    path = pathlib.Path(tempfile.gettempdir(), "scratch")
-    path.write_text(text)
-    return path.read_text()
-warnings.simplefilter("error", RuntimeWarning)
+import os, millrace, shop
+os.environ["MODE"] = "production"
+def refused(calls, words):
+    return [isinstance(one.exception(), millrace.DiffersFromLocal) and words in str(one.exception()) for one in calls]
+with millrace.Executor() as fleet, millrace.Executor(accept_differences=True, collect=False) as accepting:
+    for function, words, value in (shop.rate, "rate.txt", 0), (shop.mode, "MODE", "development"):
+        named = fleet.map(shop.call, [function] * 2, name="cached", detach=True)  # two jobs in one process
+        assert refused(named.failures(), words) == [True] * 2 and list(accepting.attach("cached")) == [value] * 2
+    assert list(named.rerun(lambda _: 1)) == [1, 1]
+    named = fleet.map(shop.save, range(4), name="saved", chunksize=2, detach=True)
+    assert refused(named.calls(), "out.txt") == [False, True, False, True]
+    assert (accepting.submit(shop.save, 1).result(), accepting.submit(shop.rate).result()) == (1, 0)
+""")
+
+    @pytest.mark.not_core
+    def test_a_spawned_call_raises_and_a_chosen_variable_is_no_difference(self, run):
+        run("""
+import os, pathlib, millrace
+os.environ["MODE"] = "production"
+fleet = millrace.Executor(initializer=lambda: os.environ.setdefault("MODE", "development"))
+for _ in range(2):
+    try:
+        raise SystemExit(fleet.spawn(abs, 1).result())
+    except millrace.DiffersFromLocal as error:
+        assert "MODE" in str(error)
+fleet = millrace.Executor(variables={"MODE": "test"}, collect=False)
+assert fleet.spawn(lambda: (os.environ["MODE"], pathlib.Path("a").touch())).result() == ("test", None)
+""")
+
+    @pytest.mark.not_core
+    def test_temporary_files_a_librarys_settings_and_saved_results_refuse_nothing(self, run):
+        run("""
+import os, pathlib, pdb, tempfile, millrace
+def work(name):
+    for folder in tempfile.gettempdir(), "/tmp":
+        pathlib.Path(folder, "scratch").write_text(name)
+    pdb.Pdb()  # reads .pdbrc, here and in the home folder
+    return os.path.exists(name)
+pathlib.Path(".pdbrc").touch()
 with millrace.Executor() as fleet:
-    assert fleet.submit(through_a_file, "a").result() == "a"
+    for name in "a", "b":
+        assert not fleet.submit(work, name).result()
+        pathlib.Path(name).touch()
 """)
 
     @pytest.mark.not_core
     def test_a_lazy_map_keeps_the_globals_of_its_start(self, run):
         run("""
-import multiprocessing, threading, warnings, millrace
+import multiprocessing, threading, millrace
 class Item:
     def __mul__(self, other):
         return other + FACTOR
@@ -235,10 +283,14 @@ for kind in multiprocessing.get_context("fork").Pool, millrace.Pool:
         FACTOR = 7
         changed.set()
         assert [*map(list, maps)] == [[10, 20], [20]], kind
-with millrace.Executor() as fleet, warnings.catch_warnings(record=True, action="always") as told:
+with millrace.Executor() as fleet:
     results = fleet.map(scaled, [1, 2, Item()], buffersize=1)
     FACTOR = OPTIONS["add"] = 100
-    assert list(results) == [7, 14, 114] and "changed OPTIONS in place" in str(told[0].message)
+    assert (next(results), next(results)) == (7, 14)
+    try:
+        raise SystemExit(next(results))
+    except millrace.DiffersFromLocal as error:
+        assert "changed OPTIONS in place" in str(error)
 """)
 
     @pytest.mark.not_core

@@ -435,11 +435,12 @@ def test_another_python_is_no_error_while_the_environment_settles(gateway, env):
 
 
 @pytest.mark.not_core
-def test_another_major_version_of_numpy_is_a_warning(fleet, monkeypatch):
-    monkeypatch.setattr("numpy.__version__", "99.0.0")
+def test_another_major_version_of_numpy_is_refused_if_calls_use_it(fleet, monkeypatch):
+    monkeypatch.setattr("millrace._pickles.versions._version", {"numpy": "99.0.0"}.get)
     with millrace.Executor(fleet.gateways[0].url, KEY) as executor:
-        with pytest.warns(RuntimeWarning, match="NumPy 99.0.0 and the environment 'python3' has .* same major version"):
-            assert executor.submit(sum, [1, 2]).result() == 3
+        assert executor.submit(sum, [1, 2]).result() == 3
+        with pytest.raises(millrace.DiffersFromLocal, match="numpy 99.0.0 and the environment 'python3' has"):
+            executor.submit(numpy.sum, [1, 2]).result()
 
 
 @pytest.mark.filterwarnings("error::UserWarning")

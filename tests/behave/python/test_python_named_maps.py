@@ -267,7 +267,7 @@ def main():
             return TABLE
 
     def make(number):
-        print("made", number, os.environ.get("MILLRACE_API_KEY"))
+        print("made", number, dict(os.environ).get("MILLRACE_API_KEY"))
         return Local()
 
     with Executor() as fleet:
@@ -280,7 +280,6 @@ main()
 """)
     assert client.find_group("awaited").record["state"] == "ended"
     assert "made 1 None" in ended.stderr
-    assert "environment variable MILLRACE_API_KEY" in ended.stderr
 
 
 @pytest.mark.not_core
@@ -393,9 +392,10 @@ closures, add = [lambda: SCALE, make()], lambda closure, more: closure() + more
 assert list(fleet.map(add, closures, [fleet.put(1)] * 2, name="scale")) == [11, 4]
 assert list(fleet.map(object, closures, [1, 1], name="scale", detach=True).rerun(add)) == [11, 4]
 pair = (lambda items: (items, lambda: len(items) * SCALE))([])
-assert list(fleet.map(lambda pair: pair[0].append(0) or pair[1](), [pair], name="scale")) == [1]
-""", units="FACTOR = 3")
-    assert ended.stderr.count("misses what the initializer sets") == 1
+print("right so far")
+fleet.map(lambda pair: pair[0].append(0) or pair[1](), [pair], name="scale")
+""", units="FACTOR = 3", status=1)
+    assert ended.stdout == "right so far\n" and "would miss what the initializer sets" in ended.stderr
 
 
 @pytest.mark.not_core
@@ -406,9 +406,18 @@ def test_the_function_is_not_pickled_for_each_argument_of_a_generator(executor):
         def __reduce__(self):
             pickled.append(1)
             return list, ([len(pickled)],)
-    with pytest.warns(RuntimeWarning, match="as it was for the first call"):
-        named = executor.map(functools.partial(operator.add, Counted()), ([0] for _ in range(3)), name="once")
-    assert list(named) == [[1, 0]] * 3
+    with pytest.raises(millrace.DiffersFromLocal, match="as it was for the first call"):
+        executor.map(functools.partial(operator.add, Counted()), ([0] for _ in range(3)), name="once")
+    assert len(pickled) == 2
+
+
+REFUSAL = """
+def refusal(function, *arguments):
+    try:
+        function(*arguments)
+    except millrace.DiffersFromLocal as error:
+        return str(error)
+"""
 
 
 @pytest.mark.not_core
@@ -421,13 +430,15 @@ os.mkdir("data"), pathlib.Path("data/key").touch(), pathlib.Path("key").touch()
 for name in "folder", "account":
     millrace.Executor(files=["data/key", "key", "units.py"]).map(object, ["data/key", "key"], name=name, detach=True)
 """, units="FACTOR = 1")
-    ended = run(sent + """
+    run(sent + REFUSAL + """
 import units
-assert list(millrace.Executor().attach("folder").rerun(lambda path: os.path.exists(path) * units.FACTOR)) == [0, 2]
+accepting = millrace.Executor(accept_differences=True)
+assert "without 'data/key', which" in refusal(millrace.Executor().attach("folder").rerun, abs)
+assert list(accepting.attach("folder").rerun(lambda path: os.path.exists(path) * units.FACTOR)) == [0, 2]
 os.environ["HOME"] = os.getcwd()
-assert not any(millrace.Executor().attach("account").rerun(os.path.exists))
+assert "without 'data/key', 'key', which" in refusal(millrace.Executor().attach("account").rerun, abs)
+assert not any(accepting.attach("account").rerun(os.path.exists))
 """, units="FACTOR = 2")
-    assert "without 'data/key', which" in ended.stderr and "without 'data/key', 'key', which" in ended.stderr
 
 
 @pytest.mark.not_core
@@ -440,12 +451,13 @@ def prepare(options):
 units.OPTIONS.scale = 5
 millrace.Executor(initializer=prepare, initargs=[units.OPTIONS]).map(object, [1], name="options", detach=True)
 units.OPTIONS.scale = 1
-assert list(millrace.Executor().attach("options").rerun(lambda _: SCALE)) == [5] and units.OPTIONS.scale == 1
+named = millrace.Executor(accept_differences=True).attach("options")
+assert list(named.rerun(lambda _: SCALE)) == [5] and units.OPTIONS.scale == 1
 """, units="class Options: pass\nOPTIONS = Options()")
 
 
 @pytest.mark.not_core
-def test_another_program_gets_the_warnings_of_the_sender(run):
+def test_another_program_gets_the_differences_of_the_sender(run):
     folder = run("""
 import glob, os, pathlib, millrace, units
 pathlib.Path("gain.txt").touch()
@@ -456,9 +468,9 @@ print(os.getcwd(), end="")
 """, units="FACTOR = 1").stdout
     read = "import millrace; list(millrace.Executor().attach('warned'))"
     assert re.search("not find a file: .*gain.txt.*missed a file: .*gain.txt.*units.FACTOR.*variable UNIT",
-                     run(read).stderr, re.DOTALL)
+                     run(read, status=1).stderr, re.DOTALL)
     os.rename(folder, folder + "-moved")  # as on another machine
-    assert "did not find gain.txt" in run(read).stderr
+    assert re.search("units.FACTOR.*variable UNIT", run(read, status=1).stderr, re.DOTALL)
 
 
 SCALED = """
@@ -512,18 +524,21 @@ def rerun(function, **options):
     return list(millrace.Executor().attach("bound").rerun(object).rerun(function))
 assert rerun(lambda key: LIMITS.get(key), initializer=LIMITS.update, initargs=[{"a": 1}]) == [1] and not LIMITS
 rerun(len, initializer=lambda: TABLE.update(a=1))
-""", units="TABLE = {}")
-    assert "with a copy of their initializer, and may miss" in ended.stderr
+""", units="TABLE = {}", status=1)
+    assert "with a copy of their initializer, and miss" in ended.stderr
 
 
 @pytest.mark.not_core
-def test_a_rerun_warns_if_the_initializer_or_a_file_is_gone(run, executor, client):
+def test_a_rerun_is_refused_if_the_initializer_or_a_file_is_gone(run, fleet, executor, client):
     os.remove(run(SCALED.format("1 / 0")).stdout + "/gain.txt")
     named = executor.attach("scaled")
+    with pytest.raises(millrace.DiffersFromLocal, match="gain.txt.*files="):
+        named.rerun(bool)
     client.delete_blob(client.job(named.failures()[0].job).record["params"]["blob"][0].partition("/")[0])
-    with pytest.warns(RuntimeWarning) as warned:
-        assert list(named.rerun(bool)) == [1000, True, 500]
-    assert re.search("initializer=.*gain.txt.*files=", " ".join(str(one.message) for one in warned))
+    with pytest.raises(millrace.DiffersFromLocal, match="initializer="):
+        named.rerun(bool)
+    with millrace.Executor(fleet.gateways[0].url, KEY, accept_differences=True) as accepting:
+        assert list(accepting.attach("scaled").rerun(bool)) == [1000, True, 500]
 
 
 @pytest.mark.not_core
@@ -597,18 +612,16 @@ assert list(millrace.Executor().attach("inner").rerun(lambda function: BASE + fu
 
 
 @pytest.mark.not_core
-def test_a_rerun_warns_that_a_mended_lambda_keeps_its_old_code(run):
-    run("""
-import operator, warnings, millrace
+def test_a_rerun_is_refused_if_a_mended_lambda_would_keep_its_old_code(run):
+    run(REFUSAL + """
+import operator, millrace
 def make():
     return lambda: 1 // 0
 named = millrace.Executor().map(operator.call, [make()], name="lambda", detach=True)
-with warnings.catch_warnings(record=True, action="always", category=RuntimeWarning) as told:
-    assert named.rerun(operator.call) and not told
-    def make():
-        return lambda: 1
-    named.rerun(operator.call).failures()
-assert "old code of make.<locals>.<lambda>" in str(told[0].message)
+assert named.rerun(operator.call)
+def make():
+    return lambda: 1
+assert "old code of make.<locals>.<lambda>" in refusal(named.rerun, operator.call)
 """)
 
 
@@ -691,9 +704,7 @@ millrace.Executor().map(abs, range(10), name="broken", detach=True)
     monkeypatch.setattr(named_ends, "SUBMIT_SECONDS", 0)
     monkeypatch.setattr(named_ends, "WAIT_SECONDS", 0.1)
     message = "only 3 of the 10 jobs of the map 'broken' were submitted: .*broke off.*millrace cancel"
-    with pytest.warns(RuntimeWarning, match=message):
-        named = executor.attach("broken")
-    results = []
+    named, results = executor.attach("broken"), []
     with pytest.raises(millrace.MapIncomplete, match=message):
         results.extend(named)
     assert (results, named.group.record["state"]) == ([0, 1, 2], state)

@@ -15,7 +15,7 @@ PACKAGES = "pytest", "python", "cloudpickle", "numpy", "joblib"
 PYTEST = "import sys, pytest; sys.path.append('/usr/lib/python3/dist-packages'); sys.exit(pytest.main())"
 SELECTIONS = {  # for pytest -k
     "unit/clients/test_python_calls.py": "",
-    "unit/clients/test_python_state.py": "local_time or all_pairs or came_as_a_file",
+    "unit/clients/test_python_state.py": "are_compared or may_lack_a_name or all_pairs or came_as_a_file",
     "behave/python/test_python_as_a_pool.py": "submit-namespaces or TestScripts",
     "behave/python/test_python_collect.py": "not rules_of_both",
     "behave/python/test_python_named_maps.py": "another_program or mended",

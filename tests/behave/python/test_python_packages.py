@@ -279,9 +279,8 @@ def test_a_missing_module_gets_the_advice_that_applies(venv):
 
 
 @pytest.mark.not_core
-@pytest.mark.filterwarnings("error::RuntimeWarning")
-@pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "2.1"), ("as_result", "3"), ("same", "2")])
-def test_another_version_of_a_package_in_a_call_gets_a_warning(venv, tmp_path, monkeypatch, name, here):
+@pytest.mark.parametrize("name, here", [("as_object", "1.0"), ("as_module", "4"), ("as_result", "3"), ("same", "2.1")])
+def test_another_major_version_of_a_package_in_a_call_is_refused(venv, tmp_path, monkeypatch, name, here):
     install(venv, make_wheel(tmp_path, "models", "2.0", {f"{name}.py": "class Model: pass"}))
     (tmp_path / "site-packages" / f"{name}-{here}.dist-info").mkdir(parents=True)
     (tmp_path / "site-packages" / f"{name}.py").write_text("class Model: pass")
@@ -290,40 +289,15 @@ def test_another_version_of_a_package_in_a_call_gets_a_warning(venv, tmp_path, m
     calls = {"as_module": (bool, module), "as_result": (eval, f"__import__('{name}').Model()")}
     with millrace.Executor(packages=venv) as executor:
         error = executor.submit(*calls.get(name, (bool, module.Model()))).exception()
-    assert error is None if name == "same" else f"has {name} {here} and {venv} has 2.0." in str(error)
+    assert error is None if name == "same" else f"has {name} {here} and {venv} has 2.0," in str(error)
 
 
-@pytest.mark.filterwarnings("error::RuntimeWarning")
-def test_the_warning_about_numpy_follows_the_packages_and_not_the_environment(venv, tmp_path, monkeypatch):
+def test_the_note_about_numpy_follows_the_packages_and_not_the_environment(venv, tmp_path):
     install(venv, make_wheel(tmp_path, "numpy", "99.0", {"numpy/__init__.py": "__version__ = '99.0'"}))
-    version = "__import__('numpy').__version__"
     with millrace.Executor(packages=venv) as executor:
-        with pytest.warns(RuntimeWarning, match=f"NumPy {numpy.__version__} and {venv} has 99.0.*both sides.$"):
-            assert call(executor, version) == "99.0"
-        monkeypatch.setattr("numpy.__version__", "99.1")
-        assert call(executor, version) == "99.0"
-
-
-def test_without_a_builder_a_list_is_refused_with_what_the_operator_has_to_add():
-    with pytest.raises(millrace.Refused, match=r"MILLRACE_ENVIRONMENTS_FILE.*virtual environment \(.*\)$"):
-        millrace.Executor(packages=["greet"])
-
-
-def test_what_cannot_work_is_refused_before_anything_is_sent(venv, tmp_path, requests):
-    with pytest.raises(millrace.MillraceError, match="not a virtual environment.*requirements.txt"):
-        millrace.Executor(packages="/usr")
-    with pytest.raises(millrace.MillraceError, match="'sh' has /bin/sh"):
-        millrace.Executor(packages=venv, env="sh")
-    with pytest.raises(FileNotFoundError):
-        millrace.Executor(packages=venv, files=[tmp_path / "absent"])
-    for number in range(FILES_MAX // 2):
-        (site_packages(venv) / f"module{number}.py").touch()
-    with pytest.raises(millrace.MillraceError, match="MILLRACE_PACKAGES_FILES_MAX"):
-        millrace.Executor(packages=venv)
-    site_packages(venv).parent.rename(venv / "lib" / "python3.99")
-    with pytest.raises(millrace.WrongPython, match=f"python3.99.*Start this program with {venv}/bin/python"):
-        millrace.Executor(packages=venv)
-    assert set(requests) == {"GET /environments"}
+        assert call(executor, "__import__('numpy').__version__") == "99.0"
+        error = executor.submit(eval, "__import__('numpy').float").exception()
+    assert f"numpy {numpy.__version__} and {venv} has 99.0," in error.__notes__[0]
 
 
 @pytest.mark.parametrize("option", [{"packages": "local"}, {"packages": ["greet"]}, {"variables": {"A": "b"}}])

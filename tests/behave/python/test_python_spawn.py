@@ -512,7 +512,8 @@ def test_code_and_packages__that_expired_are_sent_again(fleet, connect, requests
             path.unlink()
     requests.clear()
     assert executor.spawn(eval, "__import__('greet').V", {}).result(120) == 1
-    assert sorted(path for method, path, _ in requests if method == "PUT") == ["/packages", "/programs"]
+    whole = [path for method, path, _ in requests if method == "PUT" and "?base=" not in path]  # a patch comes first
+    assert sorted(whole) == ["/packages", "/programs"]
 
 
 @pytest.mark.not_core

@@ -208,15 +208,24 @@ def test_one_changed_item_of_a_large_global_variable_reaches_the_next_call(table
 
 
 @pytest.mark.parametrize("table", LARGE_GLOBALS[:2])
-def test_a_global_that_is_slow_to_pickle_is_reused_with_a_warning_until_a_call_has_ended(table, monkeypatch):
+def test_a_global_that_is_slow_to_pickle_is_still_read_for_each_call(table, monkeypatch):
     monkeypatch.setattr("millrace._pickles.snapshots.REPEAT_SECONDS", -1)
     read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots()
+    with pytest.warns(RuntimeWarning, match="which is slow. Use map"):
+        waiting = [snapshots.take(Call(read, (), {}), ()).definitions for _ in range(3)]
+        read()[1] = 7
+        assert snapshots.take(Call(read, (), {}), ()).definitions.pickled != waiting[2].pickled
+
+
+@pytest.mark.parametrize("table", LARGE_GLOBALS[:2])
+def test_if_differences_are_accepted_such_a_global_is_reused_until_a_call_has_ended(table, monkeypatch):
+    monkeypatch.setattr("millrace._pickles.snapshots.REPEAT_SECONDS", -1)
+    read, snapshots = by_value(f"TABLE = {table}\ndef read(): return TABLE", "read"), Snapshots(is_strict=False)
 
     def take():
         return snapshots.take(Call(read, (), {}), ()).definitions
     waiting = [take(), take()]
-    with pytest.warns(RuntimeWarning, match="may not reach later calls. Use map"):
-        assert take() is waiting[1]
+    assert take() is waiting[1]
     original, read()[:] = read().copy(), [7] * 200_000
     assert take().pickled != waiting[1].pickled
     read()[:] = original
@@ -238,7 +247,7 @@ def test_repeated_calls_share_their_definitions_and_state_until_these_change(mon
         monkeypatch.setattr(sys, "argv", ["changed"])
         assert take().state.argv == ("changed",)
         monkeypatch.setenv("SET_LATER", "1")
-        assert "SET_LATER" in take().state.environment - first.state.environment
+        assert "SET_LATER" in take().state.environment.keys() - first.state.environment
 
 
 def test_files_that_cannot_be_packed_again_fail_every_job(tmp_path):

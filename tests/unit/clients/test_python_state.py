@@ -1,52 +1,92 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What clients/python notices of the state that a local pool inherits: local time, changed values, and views.
+"""What clients/python notices of the state that a local pool inherits: the time zone, changed values, and views.
 test_python_as_a_pool.py compares whole calls with a pool."""
 import importlib
 import io
 import mmap
+import sys
+import time
 import types
 
 import numpy
 import pytest
 
 import python_client  # noqa: F401 (puts the package on the path)
-from millrace import rebuild
-from millrace._pickles import sharing, tables
-from millrace._pickles.mentions import mentioned
+from millrace import DiffersFromLocal, rebuild
+from millrace._pickles import regional, sharing, tables
+from millrace._pickles.mentions import mentioned, reads_unsent_globals
 from millrace._pickles.records import Call
 from millrace._pickles.snapshots import Snapshots
-from millrace._pickles.state import ZONE, fingerprint
+from millrace._pickles.state import fingerprint
 from millrace._worker.main_module import Checksum
 
 pytestmark = pytest.mark.filterwarnings("error::RuntimeWarning")
 
-LOCAL = [
-    "datetime.fromtimestamp(x)", "date.fromtimestamp(int(x) + y(1, 2))", "datetime.now().hour", "date.today()",
-    "datetime.now() - x", "x.astimezone()", "datetime.strptime(x, y).timestamp()", "time.mktime(x)", "time.ctime()",
-    "time.strftime('%H')", "strftime('%H')", "time.tzname", "[time.localtime(one) for one in x]",
-    "map(datetime.fromtimestamp, x)", "import time; time.asctime()", "from time import localtime as at; at(x)",
-    "datetime.now(timezone.utc), datetime.now()", "print(x); date.today()", "y(x.info, date.today())"]
-NOT_LOCAL = [
-    "time.sleep(1), time.time(), time.perf_counter()", "datetime.fromtimestamp(x, timezone.utc)",
-    "datetime.fromtimestamp(y(x, 1), tz=BERLIN)", "datetime.now(BERLIN)", "x.astimezone(y)", "x.strftime('%F')",
-    "x.time.strftime('%F')", "time = x; time.strftime('%F')", "time.strftime('%F', time.gmtime(x))", "x.ctime()",
-    "y(x.timestamp, x.now, today)", "x.timestamp.isoformat()", "datetime.now(timezone.utc).timestamp()",
-    "start = datetime.now(); y(x); datetime.now() - start", "datetime.strptime(x, y) + timedelta(1)",
-    "print(f'{datetime.now():%T} {x}', flush=True)", "y.info('%s', time.strftime('%T'))",
-    "start = datetime.now(); print(time.ctime(), datetime.now() - start)",
-    "x.now()\n class Clock:\n  def now(self): pass"]
+
+@pytest.fixture
+def set_zone(monkeypatch):
+    def set_to(zone):
+        monkeypatch.setenv("TZ", zone)
+        time.tzset()
+    yield set_to
+    monkeypatch.undo()
+    time.tzset()
 
 
-@pytest.mark.parametrize("body", LOCAL + NOT_LOCAL)
-def test_only_code_that_uses_local_time_depends_on_the_zone(body):
-    space = {"__name__": "__main__"}
-    exec(f"def function(x, y):\n {body}", space)
-    assert (ZONE in mentioned([space["function"]], ()).variables) == (body in LOCAL)
+@pytest.mark.parametrize("zone", ["UTC0", "NPT-5:45", "CET-1CEST,M3.5.0,M10.5.0/3", "EST5EDT,M3.2.0,M11.1.0",
+                                  "<+1030>-10:30<+11>-11,M10.1.0,M4.1.0"])
+def test_a_worker_that_lacks_a_zone_gets_its_present_rule(set_zone, monkeypatch, zone):
+    def offsets():
+        return [time.localtime(when).tm_gmtoff for when in range(1_700_000_000, 1_740_000_000, 1800)]
+    set_zone(zone)
+    expected, (_, rule) = offsets(), regional.of_this_process(())
+    monkeypatch.delenv("TZ")
+    regional.Applier().apply(((("TZ", "Nowhere/Town"),), rule))
+    assert offsets() == expected
+
+
+def test_the_zone_of_the_machine_is_sent_if_tz_is_unset(monkeypatch, tmp_path):
+    (tokyo := tmp_path / "zoneinfo/Asia/Tokyo").parent.mkdir(parents=True)
+    (tmp_path / "link").symlink_to(tokyo)
+    for path in tokyo, tmp_path / "copy":
+        path.write_text("TZif\nJST-9\n")
+    monkeypatch.delenv("TZ", raising=False)
+    monkeypatch.setattr(regional, "ZONES", tmp_path / "zoneinfo")
+    for name in "link", "copy":
+        monkeypatch.setattr(regional, "LOCAL_ZONE", str(tmp_path / name))
+        assert ("TZ", "Asia/Tokyo") in regional.of_this_process(())[0]
+
+
+READS = ["RATE * x", "x.RATE", "x(RATE, add)", "from model import RATE", "RATE.add(x)",
+         "global RATE\n if x: RATE = x\n x(RATE)"]
+NO_READS = ["self.RATE", "x.RATE = 1", "global RATE; RATE += 1; x(RATE)", "x.RATE += 1; x(x.RATE)", "SEEN.append(x)"]
+
+
+@pytest.mark.parametrize("body", READS + NO_READS)
+def test_only_variables_that_code_reads_are_compared(body, monkeypatch):
+    for name in "model", "other":
+        monkeypatch.setitem(sys.modules, name, types.ModuleType(name))
+        exec(f"RATE, SEEN = 1, []\ndef function(self, x):\n {body}", vars(sys.modules[name]))
+    variables = mentioned([sys.modules["model"].function], ("model", "other")).variables
+    assert variables[:1] == [("model", "RATE")] * (body in READS)
+    assert (("other", "RATE") in variables) == (body in ("x.RATE", "from model import RATE"))
+
+
+UNSENT = ["globals()[x]", "globals().get('RATE', 1)", "'RATE' in globals()", "eval(x, globals())", "globals()['R' + x]"]
+SENT = ["globals()[x] = 1", "globals().update(x)", "'model' not in globals()", "globals()['SENT']",
+        "globals().get('no')"]
+
+
+@pytest.mark.parametrize("body", UNSENT + SENT)
+def test_globals_is_refused_only_if_it_may_lack_a_name(body):
+    space = {"RATE": 1, "SENT": 2}
+    exec(f"def function(x):\n {body}", space)
+    assert reads_unsent_globals(space["function"], ["SENT"]) == (body in UNSENT)
 
 
 def run(text, space):
     """Imports the modules that the text names."""
-    for name in "array", "collections", "numpy", "pandas", "scipy.sparse", "types", "uuid":
+    for name in "array", "collections", "numpy", "pandas", "re", "scipy.sparse", "types", "uuid":
         if f"{name}." in text:
             pytest.importorskip(name)
             space[name.partition(".")[0]] = importlib.import_module(name.partition(".")[0])
@@ -76,6 +116,7 @@ FRAME = "pandas.DataFrame({'n': [1., 2, None], 'key': [*'abc'], 'day': pandas.da
     ("bytearray(2)", "x[0] = 2"),
     ("collections.ChainMap({'a': 1})", "x['a'] = 2"),
     ("types.MappingProxyType(inner := {'a': 1})", "inner['a'] = 2"),
+    ("re.compile('ab')", "x = re.compile('ba')"),
     ("uuid.UUID(int=1)", "x = uuid.UUID(int=2)")])
 def test_a_fingerprint_follows_the_value(value, change, monkeypatch):
     is_tight_loop = "DataFrame" in value or "Series" in value
@@ -83,6 +124,12 @@ def test_a_fingerprint_follows_the_value(value, change, monkeypatch):
     one, other = run(f"x = {value}", {}), run(f"x = {value}", {})
     assert fingerprint(one["x"]) == fingerprint(other["x"]) is not None
     assert fingerprint(run(change, one)["x"]) not in (None, fingerprint(other["x"]))
+
+
+@pytest.mark.parametrize("one, other", [("re.compile('(a|b)c')", "re.compile('(b|a)c')"),
+                                        ("re.Scanner([('a', None)])",) * 2])
+def test_a_fingerprint_ignores_what_differs_between_two_imports(one, other):
+    assert len({*map(fingerprint, run(f"x = {one}, {other}", {})["x"])}) == 1
 
 
 def test_a_tight_loop_does_not_slice_an_unchanged_table_again(monkeypatch):
@@ -135,12 +182,13 @@ def test_views_bring_only_the_part_of_their_owner_that_they_span(kind):
     assert numpy.shares_memory(*copies) and all(map(numpy.array_equal, views, copies))
 
 
-def test_arrays_that_cannot_be_views_arrive_as_copies():
+def test_arrays_that_cannot_be_views_are_refused_or_arrive_as_copies():
     owner, cycle = numpy.arange(20.), numpy.array([1, None, 3])
     cycle[1] = [cycle[1:]]
     beyond = numpy.lib.stride_tricks.as_strided(owner, (2, 20), (1, 8))  # by one byte
-    with pytest.warns(RuntimeWarning, match="separate copies"):
-        copies = sent([owner, beyond, cycle], Snapshots())
+    with pytest.raises(DiffersFromLocal, match="separate copies"):
+        sent([owner, beyond, cycle], Snapshots())
+    copies = sent([owner, beyond, cycle], Snapshots(is_strict=False))
     assert (copies[1][0] == owner).all() and copies[2][1][0][1] == 3
 
 

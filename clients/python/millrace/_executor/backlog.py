@@ -39,7 +39,8 @@ class Task:
         return self.future.set_running_or_notify_cancel()
 
     def may_join(self, first: Task) -> bool:
-        return self.version is first.version and self.function == first.function and not self.is_alone
+        return (self.version is first.version and self.function == first.function and not self.is_alone
+                and self.snapshot.state.regional == first.snapshot.state.regional)
 
 
 class Batch:

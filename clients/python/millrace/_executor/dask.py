@@ -12,7 +12,7 @@ import types
 from contextlib import suppress
 from typing import Any
 
-from .._pickles import hazards
+from .._warn import warn
 from ..futures import Future
 
 SHUFFLE = ("Dask shuffles through a local folder, so the shuffle and the steps that Dask has fused with it run in this "
@@ -48,7 +48,7 @@ def needs_client(batch: list[tuple[Any, ...]]) -> bool:
         with suppress(Exception):  # the Executor reports what cannot be pickled
             search.dump([task, *(one for one in inputs.values() if _package(type(one)) not in BULK_DATA)])
     if search.warning:
-        hazards.warn(search.warning)
+        warn(search.warning)
     return bool(search.warning)
 
 

@@ -58,6 +58,8 @@ class Options(NamedTuple):
     variables: Variables
     has_progress: bool
     collect: Path | None  # absolute, without links
+    discards_files: bool  # collect=False
+    is_strict: bool  # unless accept_differences=True
 
     def of_job(self, name: str) -> Any:
         """Returns a parameter that every kind of job has, or None."""
@@ -84,9 +86,10 @@ class Delivery:
                                        needs)
         self.environment.check_parameters(options.parameters)
         self.environment.check_variables()
-        self.sources = Sources(options.files, self.environment.editable, self.environment.data, bool(options.collect))
+        self.sources = Sources(options.files, self.environment.editable, self.environment.data, bool(options.collect),
+                               options.is_strict)
         from .._pickles.snapshots import Snapshots  # needs cloudpickle; Sources reports if it is missing
-        self.snapshots = Snapshots(options.initializer, has_zone="TZ" in options.variables.names())
+        self.snapshots = Snapshots(options.initializer, options.variables.names(), options.is_strict)
         self.collector, self.is_collecting = None, options.collect is not None
         if options.collect:
             from .collecting import Collector  # most programs do not need tempfile
@@ -112,19 +115,21 @@ class Delivery:
     def for_rerun(self, earlier: Setup, initializer: Callable[[], functools.partial[Any] | None]) -> Delivery:
         """Returns a copy that takes from an earlier job what the user has not chosen anew."""
         same, own = copy.copy(self), self.options
-        same.environment = self.environment.for_rerun(earlier)
+        same.environment = self.environment.for_rerun(earlier, own.is_strict)
         same.environment.send_packages()
         same.options = own._replace(initializer=own.initializer or initializer(),
-                                    files=own.files or files_for_rerun(earlier, self.sources.current()),
+                                    files=own.files or files_for_rerun(earlier, self.sources.current(), own.is_strict),
                                     is_fresh=own.is_fresh or earlier.is_fresh,
-                                    calls_per_process=own.calls_per_process or earlier.calls_per_process)
+                                    calls_per_process=own.calls_per_process or earlier.calls_per_process,
+                                    discards_files=own.discards_files or earlier.discards_files,
+                                    is_strict=own.is_strict and not earlier.accepts_differences)
         if earlier.pool and not own.of_job("pool"):
             same.options = same.options._replace(parameters=own.parameters | {"pool": earlier.pool})
         same.is_collecting |= earlier.is_collecting
-        same.snapshots = type(self.snapshots)(same.options.initializer)
+        same.snapshots = type(self.snapshots)(same.options.initializer, own.variables.names(), same.options.is_strict)
         if same.options.files != own.files or same.is_collecting != self.is_collecting:
             same.sources = Sources(same.options.files, self.environment.editable, self.environment.data,
-                                   same.is_collecting)
+                                   same.is_collecting, same.options.is_strict)
         return same
 
     def prepare(self, call: Call, series: Series | None) -> tuple[Snapshot, Version]:
@@ -263,7 +268,8 @@ class Delivery:
         runs = [task.run for task in batch.tasks] if self.collector else ()
         packer = Packer(functools.partial(self._arrays.blob_of, user=batch), self._value_once, parameters["data"])
         limits = Limits(batch.budget, JOB_BYTES, self.options.calls_per_process)
-        body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs)
+        body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs,
+                           discards=self.options.discards_files)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
         parameters["process"] = None if self._is_old_fleet else self._process
         if self.collector and parameters["process"]:
@@ -316,7 +322,10 @@ class Delivery:
             report = self._results.read(end, calls, is_wanted=not all(task.future.is_argument for task in batch.tasks))
         except Refused as refused:
             raise JobLost(refused) if refused.status in (404, 410) else refused
-        self.environment.explain(report, batch.tasks[0].version, [call.state for call in calls[:len(report.outcomes)]])
+        states = [call.state for call in calls[:len(report.outcomes)]]
+        if self.environment.explain(report, batch.tasks[0].version, states, is_strict=self.options.is_strict,
+                                    discards_files=self.options.discards_files):
+            self._process = self._process and uuid.uuid4().hex  # its process would repeat what it has missed
         times = [one.seconds or 0 for one in report.outcomes] or [BUDGET_SECONDS]  # none: out of memory
         seconds = max(times) if report.is_over_budget else sum(times) / len(times)  # more slow calls may follow
         load = max(batch.load / len(calls), report.size / JOB_BYTES / len(times))

@@ -12,7 +12,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from .._http.connections import FAULTS
-from .._pickles.hazards import warn
+from .._warn import warn
 from ..client import Client
 from ..errors import Refused
 from ..group import Group

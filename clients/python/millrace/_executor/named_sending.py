@@ -162,13 +162,17 @@ class Sender:
                         raise reply  # wrong-state: another client has replaced or retried the job
                 lines = []
 
-    def explain(self, report: Report, setup: Setup, states: Sequence[State]) -> None:
-        """Gives the warnings and advice of ordinary calls for a job, whichever program has sent it."""
+    def explain(self, report: Report, setup: Setup, state: State) -> None:
+        """As Environment.explain(), whichever program has sent the job. What its sender has accepted stays so."""
         if setup.submit not in self._versions:
             self._versions[setup.submit] = StoredVersion(setup)
         if not setup.submit:  # 0.3.0 did not store which files were sent
             report.files.patterns.clear()
-        self._environment(setup.env, setup.packages).explain(report, self._versions[setup.submit], states)
+        options = self.delivery.options
+        self._environment(setup.env, setup.packages).explain(
+            report, self._versions[setup.submit], [state] * len(report.outcomes),
+            is_strict=options.is_strict and not setup.accepts_differences,
+            discards_files=options.discards_files or setup.discards_files)
 
 
 class Packs:
@@ -240,7 +244,8 @@ def setup_of(delivery: Delivery, version: Version, parameters: dict[str, Any], s
     return Setup(parameters["env"], parameters["packages"], options.variables.names(), submit, os.getcwd(),
                  version.main_file, tuple(os.fspath(path) for path in options.files), tuple(map(str, version.imported)),
                  tuple(islice(version.packed().aliases.items(), ALIASES_MAX)), bool(options.initializer),
-                 options.is_fresh, options.calls_per_process, account(), delivery.is_collecting, options.of_job("pool"))
+                 options.is_fresh, options.calls_per_process, account(), delivery.is_collecting, options.of_job("pool"),
+                 options.discards_files, not options.is_strict, version.packed_at)
 
 
 def pack_head(snapshots: Sequence[Snapshot], setup: Setup, **fields: Any) -> bytes:
@@ -248,7 +253,8 @@ def pack_head(snapshots: Sequence[Snapshot], setup: Setup, **fields: Any) -> byt
     states = [(dict(shortened(state.variables.items())), state.environment)
               for state in {id(one.state): one.state for one in snapshots}.values()]
     return input_head(snapshots, Limits(math.inf, 0, setup.calls_per_process), setup=setup[:3],
-                      origin=dict(zip(Setup._fields[3:], setup[3:])), states=states, **fields)
+                      origin=dict(zip(Setup._fields[3:], setup[3:])), states=states,
+                      discards=setup.discards_files, **fields)
 
 
 def _with_files(pack: str, jobs: list[PlannedJob], blobs: set[str]) -> Iterator[tuple[PlannedJob, list[str]]]:

@@ -22,6 +22,7 @@ def input_head(calls: Sequence[Snapshot], limits: Limits, **fields: Any) -> byte
     states = {id(one.state): one.state for one in calls}.values()
     return pickle.dumps({
         "python": [*sys.version_info[:2]], "cloudpickle": cloudpickle.__version__, "limits": tuple(limits),
+        "regional": calls[0].state.regional,
         "modules": sorted({name for state in states for name in state.modules}),
         "variables": sorted({place for state in states for place in state.variables}), **fields})
 

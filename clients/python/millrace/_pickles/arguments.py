@@ -41,9 +41,9 @@ class LastValue(NamedTuple):
 class ArgumentPickler(CallPickler):
     """Writes closures by value: a reader cannot find them by name. finished: turns a future into one of put()."""
 
-    def __init__(self, file: Writer, own_modules: Collection[str],
+    def __init__(self, file: Writer, own_modules: Collection[str], is_strict: bool,
                  finished: Callable[[Future[Any]], Future[Any]]) -> None:
-        super().__init__(file, own_modules)
+        super().__init__(file, own_modules, is_strict)
         self._finished = finished
         self.closures: list[FunctionType] = []
 
@@ -58,13 +58,14 @@ class ArgumentPickler(CallPickler):
             self.closures.append(thing)
         elif not self.closures or is_definition(thing) or is_in_modules(thing, self._own_modules):
             return super().reducer_override(thing)
-        hazards.check_argument(thing)
+        hazards.check_argument(thing, self._is_strict)
         return self._copier.reducer_override(thing)
 
 
 class MapPickler:
     def __init__(self, snapshots: Snapshots, series: Series, function: Callable[..., Any]) -> None:
         self._snapshots, self._series, self._function = snapshots, series, function
+        self._is_strict = snapshots.is_strict
         self._start: CallPickler | None = None
         self._objects: set[int] = set()  # the id() of those in _start whose identity can matter
         self._shared: dict[tuple[Any, ...], Snapshot] = {}
@@ -80,7 +81,7 @@ class MapPickler:
                              if type(one).__hash__ in (None, object.__hash__) and not isinstance(one, CODE)}
         if plain.are_plain(values):
             return self._share([], [], modules), Arguments(Pickled([Piece(pickle.dumps(values, 5))], []), (), ())
-        own = ArgumentPickler(Writer(self._snapshots.pieces, self._series), modules, self._finished)
+        own = ArgumentPickler(Writer(self._snapshots.pieces, self._series), modules, self._is_strict, self._finished)
         try:
             own.dump(values)
         except (TypeError, pickle.PicklingError) as error:
@@ -90,13 +91,16 @@ class MapPickler:
         arguments = Arguments(own.file.pickled(), own.roots, own.futures)
         for code in {one.__code__ for one in own.closures if rebuild.COPIED in one.__globals__} - self._checked:
             self._checked.add(code)
-            _check_stored(code)
+            if self._is_strict:
+                _check_stored(code)
         closures = [one for one in own.closures if not own.futures or not _holds_future(one)]
         is_whole = not own.closures and not self._objects.isdisjoint(own.memo.copy())
         if self._snapshots.initializer and any(map(_reads_data, own.closures)):
-            if not (is_whole := closures == own.closures and not any(map(_encloses_objects, closures))):
-                hazards.warn("a lambda or nested function in these arguments has copies of its globals, and misses "
-                             "what the initializer sets. Read such globals in a top-level function.")
+            is_whole = closures == own.closures and not any(map(_encloses_objects, closures))
+            if not is_whole and self._is_strict:
+                raise hazards.difference("a lambda or nested function in these arguments has copies of its globals, "
+                                         "and would miss what the initializer sets. Read such globals in a top-level "
+                                         "function.")
         if not is_whole:
             return self._share([*own.roots, *own.own], closures, modules), arguments
         start = self._start if self._series.is_steady else self._pickle_function(modules)
@@ -104,18 +108,19 @@ class MapPickler:
         return self._snapshots.take(Call(self._function, values, {}), modules, series, start), arguments
 
     def check_unchanged(self) -> None:
-        if self._start and self._shared and not self._series.is_steady:
+        if self._is_strict and self._start and self._shared and not self._series.is_steady:
             if self._pickle_function(()).file.pickled() != self._start.file.pickled():
-                hazards.warn("an object in the function has changed while the arguments were read, but a named map "
-                             "sends it as it was for the first call. Pass what changes as an argument.")
+                raise hazards.difference("an object in the function has changed while the arguments were read, but a "
+                                         "named map sends it as it was for the first call. Pass what changes as an "
+                                         "argument.")
 
     def _pickle_function(self, modules: Collection[str]) -> CallPickler:
-        pickler = CallPickler(Writer(self._snapshots.pieces, self._series), modules)
+        pickler = CallPickler(Writer(self._snapshots.pieces, self._series), modules, self._is_strict)
         pickler.dump([self._function])
         return pickler
 
     def _share(self, things: list[Any], closures: list[FunctionType], modules: Collection[str]) -> Snapshot:
-        """The snapshot gets the closures without their variables, to find their imports and to give their warnings."""
+        """The snapshot gets the closures without their variables, to find their imports and to check them."""
         codes = {one.__code__: one.__globals__ for one in closures}
         if (key := (*map(id, things), *codes)) not in self._shared:
             things += [FunctionType(code, variables, closure=tuple(CellType() for _ in code.co_freevars))
@@ -126,15 +131,16 @@ class MapPickler:
 
 
 def _check_stored(code: CodeType) -> None:
-    """Warns if the main file has other code in the place of a closure that a rerun has read from the fleet."""
+    """Raises if the main file has other code in the place of a closure that a rerun has read from the fleet."""
     outer = getattr(rebuild.in_main(code.co_qualname.partition(".<")[0]), "__code__", None)
     if not outer and code.co_filename == getattr(sys.modules["__main__"], "__file__", None):
         with suppress(OSError, SyntaxError, ValueError), open(code.co_filename, "rb") as file:
             outer = compile(file.read(), code.co_filename, "exec", dont_inherit=True)
     present = [_instructions(one) for one in all_code(outer) if one.co_qualname == code.co_qualname] if outer else []
     if present and _instructions(code) not in present:
-        hazards.warn(f"these calls run again with the old code of {code.co_qualname} in their arguments, which the "
-                     "main file no longer has. Pass the mended arguments to a new map, or use top-level functions.")
+        raise hazards.difference(f"these calls would run again with the old code of {code.co_qualname} in their "
+                                 "arguments, which the main file no longer has. Pass the mended arguments to a new "
+                                 "map, or use top-level functions.")
 
 
 def _instructions(code: CodeType) -> list[object]:

@@ -64,7 +64,7 @@ class EarlyAttribute(NamedTuple):
 
 
 class DefinitionPickler(Pickler):
-    """own_modules: the names of the modules that are sent as files.
+    """own_modules: the names of the modules that are sent as files. is_strict: refuses what hazards.py finds.
 
     found     the definitions that were written, the roots first
     own       the functions and classes of own modules that they refer to
@@ -73,12 +73,13 @@ class DefinitionPickler(Pickler):
     """
 
     def __init__(self, file: Any, buffer_callback: Callable[[pickle.PickleBuffer], bool] | None,
-                 own_modules: Collection[str]) -> None:
+                 own_modules: Collection[str], is_strict: bool = False) -> None:
         super().__init__(file, buffer_callback)
         self._globals = self._main = vars(sys.modules["__main__"])
         self._pinned: Pinned | None = None
         self.globals_ref[id(self._globals)] = MainVariables()
-        self._own_modules = own_modules
+        self._own_modules, self._is_strict = own_modules, is_strict
+        self._searching: list[types.FunctionType] = []  # those that may use globals() or __subclasses__()
         self._variables: set[str] = set()  # the globals of __main__ that were written
         self._has_module_state = False  # loading sets the attributes of an object in a module
         self._has_initializer = False
@@ -106,12 +107,20 @@ class DefinitionPickler(Pickler):
         except (TypeError, pickle.PicklingError) as error:
             add_note(error, UNPICKLABLE_ADVICE)
             raise
+        for function in self._searching:
+            has_classes = "__subclasses__" not in uses_of(function.__code__).attributes or self._has_all_subclasses()
+            hazards.check_function(function, self._variables, has_classes)
         names = {name: thing for name, thing in list(self._main.items())
                  if id(thing) in self.found or name in self._copied and name in self._variables}  # ours win
         aliases = list(self._aliases())
         is_fragile = bool(initializer and (aliases or self._has_module_state or self._is_enclosed(of_initializer)))
         changing = sorted({*used, *self._copied})
         self.dump((list(self.found.values()), names | used, changing, aliases, is_fragile))
+
+    def _has_all_subclasses(self) -> bool:
+        """Whether all derived classes of the main file were written."""
+        return all(id(kind) in self.found for kind in list(self._main.values())
+                   if issubclass(type(kind), type) and kind.__module__ == "__main__" and kind.__bases__ != (object,))
 
     def _is_enclosed(self, written: Collection[int]) -> bool:
         """Whether a closure holds one of these objects, and that object can change."""
@@ -170,7 +179,7 @@ class DefinitionPickler(Pickler):
         return self._reduce_named(thing) or super().reducer_override(thing)
 
     def _check(self, thing: Any) -> None:
-        hazards.check_variable(thing)
+        hazards.check_variable(thing, self._is_strict)
 
     def _reduce_definition(self, thing: Any) -> Any:
         if isinstance(thing, type):
@@ -187,7 +196,8 @@ class DefinitionPickler(Pickler):
         self.imports |= uses.imports
         if thing.__globals__ is self._globals:
             self._variables |= uses.variables
-            hazards.check_function(thing, uses.variables, uses.attributes)
+            if self._is_strict and ("globals" in uses.variables or "__subclasses__" in uses.attributes):
+                self._searching.append(thing)
         elif self._has_initializer and rebuild.COPIED in thing.__globals__:  # it must see what the initializer sets
             self.globals_ref[id(thing.__globals__)] = self.globals_ref[id(self._globals)]
             self._copied |= uses.variables
@@ -228,7 +238,7 @@ class CopyPickler(DefinitionPickler):
         self._is_argument = is_argument
 
     def _check(self, thing: Any) -> None:
-        """The pickles of the call give the warnings."""
+        """The pickles of the call are checked."""
 
     def _reduce_definition(self, thing: Any) -> Any:
         reduced, variables = super()._reduce_definition(thing), getattr(thing, "__globals__", {})

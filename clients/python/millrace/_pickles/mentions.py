@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds what the code that a call can reach mentions: variables of own modules, local time, and imports."""
+"""Finds what the code that a call can reach mentions: variables of own modules, and imports."""
 from __future__ import annotations
 
 import dis
@@ -8,22 +8,24 @@ import types
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
 
-from . import local_time
-from .state import ITEMS_MAX, ZONE, Place, variables_of
+from .state import ITEMS_MAX, Place, variables_of
 
 OBJECTS_MAX = 20_000  # limit for the objects searched for functions
 ARGV_NAMES = {"argv", "parse_args", "parse_known_args", "parse_intermixed_args", "parse_known_intermixed_args"}
+CONTAINERS = list, set, dict
+ADDING = "append", "extend", "add", "update"  # their methods that do not read them
+CALLING = "PUSH_NULL", "PRECALL", "CALL", "EXTENDED_ARG"
 
 
 class Mentions(NamedTuple):
-    variables: list[Place]  # with ZONE, if the call uses local time
+    variables: list[Place]
     has_argv: bool  # whether the call may read the command line
 
 
 def mentioned(things: Collection[Any], own_modules: Collection[str]) -> Mentions:
-    """things: the functions and classes of a call. A name counts for every own module that has it."""
+    """things: the functions and classes of a call. An attribute's name counts for every own module that has it."""
     names: set[str] = set()
-    codes: list[types.CodeType] = []
+    codes: list[tuple[str, types.CodeType]] = []  # each with the module of its globals
     seen: dict[int, Any] = {}
     found: dict[Place, Any] = {}
     waiting = list(things)
@@ -33,18 +35,61 @@ def mentioned(things: Collection[Any], own_modules: Collection[str]) -> Mentions
                 continue
             seen[id(thing)] = thing
             if issubclass(type(thing), types.FunctionType) and _is_own(thing, own_modules):
-                codes += all_code(thing.__code__)
+                codes += ((thing.__globals__.get("__name__", ""), code) for code in all_code(thing.__code__))
             if len(seen) < OBJECTS_MAX:
                 waiting += _parts(thing, own_modules)
-        names = {name for code in codes for name in code.co_names if not name.startswith("__")}
+        names = {name for _, code in codes for name in code.co_names if not name.startswith("__")}
         found = {(module, name): variables_of(module)[name]
                  for module in own_modules for name in names.intersection(variables_of(module))}
         waiting = [value for value in found.values() if id(value) not in seen]
     classes = [kind for kind in seen.values() if issubclass(type(kind), type) and kind.__module__ in own_modules]
     attributes = [(kind.__module__, kind.__qualname__, name) for kind in classes
                   for name in names.intersection(vars(kind))]
-    zone = [ZONE] if any(map(local_time.is_local, things)) or local_time.is_used(codes, names) else []
-    return Mentions(sorted({*found, *attributes, *zone}), not ARGV_NAMES.isdisjoint(names))
+    wanted = {place[-1] for place in (*found, *attributes)}
+    containers = {name for (_, name), value in found.items() if type(value) in CONTAINERS}
+    containers.update(name for kind in classes for name, value in vars(kind).items() if type(value) in CONTAINERS)
+    read = {one for module, code in codes if not wanted.isdisjoint(code.co_names)
+            for one in _reads(module, code, containers)}
+    variables = [place for place in found if place in read or ("*", place[1]) in read]
+    variables += [place for place in attributes if ("*", place[2]) in read or ("self", place[2]) in read]
+    return Mentions(sorted(set(variables)), not ARGV_NAMES.isdisjoint(names))
+
+
+def _reads(module: str, code: types.CodeType, containers: Collection[str]) -> set[tuple[str, str]]:
+    """Returns the names whose values the code uses, each after its owner: the module, "self", or "*" for any object.
+    Counters and lists that it adds to are left out: a worker reports them only if this code has not run there."""
+    steps = [step for step in dis.get_instructions(code) if step.opname != "EXTENDED_ARG"]
+    loaded, stored = set(), set()
+    for before, step, after in zip(steps, steps[1:], steps[2:]):
+        is_adding = after.opname in ("LOAD_ATTR", "LOAD_METHOD") and after.argval in ADDING
+        if step.opcode not in dis.hasname or is_adding and step.argval in containers:
+            continue
+        is_of_self = before.opname.startswith("LOAD_FAST") and before.argval == "self"
+        owner = module if step.opname.endswith(("_GLOBAL", "_NAME")) else "self" if is_of_self else "*"
+        if not step.opname.startswith("STORE_"):
+            loaded.add((owner, step.argval))
+        elif before.opname == "SWAP" or before.opname == "BINARY_OP" and before.argrepr.endswith("="):  # as after +=
+            stored.add((owner, step.argval))
+    return loaded - stored
+
+
+def reads_unsent_globals(function: types.FunctionType, sent: Collection[str]) -> bool:
+    """Whether it may get from globals() a variable that is not among the sent ones. It may set any."""
+    for code in all_code(function.__code__):
+        steps = [step for step in dis.get_instructions(code) if step.opname not in CALLING]
+        for place, step in enumerate(steps):
+            if step.opname != "LOAD_GLOBAL" or step.argval != "globals":
+                continue
+            first, second, *_ = *steps[place + 1:place + 3], step
+            if first.argval == "update" or second.opname == "STORE_SUBSCR":
+                continue
+            key = steps[place - 1] if first.opname == "CONTAINS_OP" else second if first.argval == "get" else first
+            if key.opname != "LOAD_CONST" or not isinstance(name := key.argval, str):
+                return True
+            is_whole = key is not first or second.opname in ("BINARY_SUBSCR", "BINARY_OP")
+            if not is_whole or name in function.__globals__ and name not in sent:
+                return True
+    return False
 
 
 def imports_of(code: types.CodeType) -> Iterator[str]:

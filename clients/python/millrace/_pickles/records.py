@@ -7,6 +7,7 @@ import weakref
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from .regional import Regional
 from .state import Place, settings
 
 if TYPE_CHECKING:
@@ -75,8 +76,9 @@ class State(NamedTuple):
 
     modules: frozenset[str]  # own modules that the call's pickles refer to
     variables: dict[Place, int]  # fingerprints of the variables that the call may read
-    environment: frozenset[str]  # the names in os.environ
+    environment: dict[str, int]  # mark_of() each value in os.environ, without those of Executor(variables=)
     argv: tuple[str, ...] | None  # sent only if the call may read it: it may hold secrets
+    regional: Regional = (), ""
 
 
 class Snapshot(NamedTuple):
@@ -140,9 +142,11 @@ class Report(NamedTuple):
     numpy: str | None  # NumPy version loaded on the worker
     files: FileUse
     variables: dict[Place, int]  # fingerprints of the own modules' variables that the job did not change
-    missing: list[str]  # environment variables that the calls did not find
+    environment: dict[str, int | None]  # see EnvironWatcher.report()
     packages: dict[str, str]  # the versions of the installed packages that the pickles refer to
     outside: list[tuple[str, bool]]  # see Watcher.written_outside()
+    writers: list[int] | None  # the places of the calls that wrote the lost files; None if any may have
+    missed_before: list[str]  # paths that earlier jobs of the process did not find
 
 
 class Written(NamedTuple):
@@ -195,3 +199,6 @@ class Setup(NamedTuple):
     account: str = ""  # sources.account() of the sender
     is_collecting: bool = False
     pool: str | None = None  # if the user has named one
+    discards_files: bool = False
+    accepts_differences: bool = False
+    packed_at: float = 0  # Version.packed_at

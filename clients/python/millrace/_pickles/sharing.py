@@ -74,10 +74,11 @@ class ViewFinder:
     """Finds the views that overlap another array of the definitions, wherever the program keeps them.
 
     Arrays inside a library's object are left out: pandas shares memory between frames that must not see each other's
-    changes. Telling them apart takes another pass, so they are remembered.
+    changes. Telling them apart takes another pass, so they are remembered. is_strict: refuses views that come apart.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, is_strict: bool) -> None:
+        self._is_strict = is_strict
         self._apart: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
 
     def find(self, pickler: DefinitionPickler, write: Callable[[DefinitionPickler], None]) -> Views:
@@ -94,10 +95,11 @@ class ViewFinder:
         for arrays in families:
             if (base := _base_for(arrays)) is not None:
                 views.update((id(one), (one, base)) for one in arrays if one is not base)
-            elif any(one.flags.writeable for one in arrays):
-                hazards.warn("NumPy arrays in global variables share memory, but reach the fleet as separate copies: a "
-                             "change to one does not show in the other. Take the views inside the function, or make "
-                             "them with .copy() if they are only read.")
+            elif self._is_strict and any(one.flags.writeable for one in arrays):
+                raise hazards.difference(
+                    "NumPy arrays in global variables share memory, but would reach the fleet as separate copies: a "
+                    "change to one would not show in the other. Take the views inside the function, or make them with "
+                    ".copy() if they are only read.")
         return views
 
 

@@ -24,27 +24,28 @@ from typing import Any, NamedTuple
 
 from .. import rebuild
 from .._memory import frozen
+from .._warn import warn
 from ..futures import Future
-from . import hazards, local_time, plain, sharing
+from . import hazards, plain, regional, sharing
 from .definitions import DefinitionPickler, uses_of
 from .mentions import Mentions, mentioned
 from .pickling import Pickler, ResultPickler, dump_result, is_closure, is_definition, is_in_modules
 from .records import LARGE_BYTES, Call, Definitions, Pickled, Piece, Pinned, Reach, Series, Snapshot, State
-from .state import ZONE, Settings, fingerprint, fingerprints, settings
+from .state import Settings, fingerprint, fingerprints, mark_of, settings
 
 BULKY_ITEMS = 1000  # from this size on, OutlinePickler represents a container or an array by its identity
 SAMPLE_ITEMS = 100
-REPEAT_SECONDS = 5  # CPU time spent on re-pickling unchanged globals, after which their snapshots are reused
+REPEAT_SECONDS = 5  # CPU time spent on re-pickling unchanged globals, after which their snapshots may be reused
 SERIES_MAX = 100  # entries per cache
 
 
 class CallPickler(Pickler):
     """Pickles a call. Collects the definitions (roots) and futures that the pickle refers to by index, and the
-    functions and classes of own modules, and the functions that use local time (own)."""
+    functions and classes of own modules (own). is_strict: refuses what hazards.py finds."""
 
-    def __init__(self, file: Writer, own_modules: Collection[str]) -> None:
+    def __init__(self, file: Writer, own_modules: Collection[str], is_strict: bool) -> None:
         super().__init__(file, file.keep_inside)
-        self.file, self._own_modules = file, own_modules
+        self.file, self._own_modules, self._is_strict = file, own_modules, is_strict
         self.roots: list[Any] = []
         self.own: list[Any] = []
         self.futures: list[Future[Any]] = []
@@ -65,24 +66,25 @@ class CallPickler(Pickler):
         if is_definition(thing):
             self.roots.append(thing)
             return rebuild.definition, (len(self.roots) - 1,)
-        if is_in_modules(thing, self._own_modules) or local_time.is_local(thing):
+        if is_in_modules(thing, self._own_modules):
             self.own.append(thing)
-        hazards.check_argument(thing)
+        hazards.check_argument(thing, self._is_strict)
         return super().reducer_override(thing)
 
 
 class ValuePickler(ResultPickler):
     """Pickles a value like a result, and collects the definitions that the pickle refers to by index (roots)."""
 
-    def __init__(self, file: io.BytesIO) -> None:
+    def __init__(self, file: io.BytesIO, is_strict: bool) -> None:
         super().__init__(file, {}, has_buffers=True)
+        self._is_strict = is_strict
         self.roots: list[Any] = []
 
     def reducer_override(self, thing: Any) -> Any:
         if is_definition(thing) and not is_closure(thing):
             self.roots.append(thing)
             return rebuild.definition, (len(self.roots) - 1,)
-        hazards.check_argument(thing)
+        hazards.check_argument(thing, self._is_strict)
         return super().reducer_override(thing)
 
 
@@ -117,19 +119,19 @@ class Large(NamedTuple):
 
 class Snapshots:
     """Takes the snapshots of one executor. Thread-safe. initializer: runs on a worker before the first call.
-    has_zone: the user has chosen the time zone of the calls."""
+    chosen: the names in Executor(variables=). is_strict: raises DiffersFromLocal for what hazards.py finds."""
 
-    def __init__(self, initializer: functools.partial[Any] | None = None, has_zone: bool = False) -> None:
-        self.initializer, self._has_zone = initializer, has_zone
-        self._views = sharing.ViewFinder()
+    def __init__(self, initializer: functools.partial[Any] | None = None, chosen: Collection[str] = (),
+                 is_strict: bool = True) -> None:
+        self.initializer, self._chosen, self.is_strict = initializer, chosen, is_strict
+        self._views = sharing.ViewFinder(is_strict)
         self._initializer_parts = [initializer.func, initializer.args,
                                    *initializer.keywords.values()] if initializer else []
         self._plain: dict[tuple[int, ...], tuple[Definitions, Settings, Any]] = {}  # keeps the key's objects alive
         self.pieces = Pieces()
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
-        self._environment_names: frozenset[str] = frozenset()
-        self._environment_keys: set[Any] = set()
+        self._environ: tuple[Any, dict[str, int], regional.Regional] = None, {}, ((), "")  # see _environment()
         self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
         self._last_state: State | None = None  # a job packs and checks a state once if its calls share the object
 
@@ -141,7 +143,7 @@ class Snapshots:
             state = self._state(definitions, (), own_modules, series)
             return Snapshot(definitions, Pickled((Piece(data),), ()), state, len(data) + new_bytes, ())
         file = Writer(self.pieces, series)
-        pickler = CallPickler(file, own_modules)
+        pickler = CallPickler(file, own_modules, self.is_strict)
         if start:
             pickler.resume(start)
         pickler.dump(tuple(call))
@@ -162,7 +164,8 @@ class Snapshots:
     def _reuse_or_define(self, roots: Sequence[Any], own_modules: Collection[str],
                          series: Series | None) -> tuple[Definitions, int]:
         if series and series.pinned:
-            hazards.check_pinned(series.pinned)
+            if self.is_strict:
+                hazards.check_pinned(series.pinned)
             file, pickler = self._write(roots, own_modules, series, series.settings)
             return _definitions(file, pickler, roots), file.new_bytes
         contents = plain.contents([*roots, *self._initializer_parts])
@@ -188,7 +191,7 @@ class Snapshots:
     def put(self, value: Any) -> Future[Any]:
         """Returns a finished future with a pickle of the value."""
         file = io.BytesIO()
-        pickler = ValuePickler(file)
+        pickler = ValuePickler(file, self.is_strict)
         pickler.dump(value)
         future: Future[Any] = Future()
         future.pickled, future.definitions = _stored([file.getvalue(), *pickler.buffers]), pickler.roots
@@ -209,8 +212,9 @@ class Snapshots:
             return state
         for place in reach.variables:
             hazards.check_module_variable(place)
-        fields = (reach.modules, fingerprints(reach.variables), self._environment(),
-                  tuple(sys.argv) if reach.has_argv else None)
+        _, marks, zone_and_locale = self._environment()
+        fields = (reach.modules, fingerprints(reach.variables), marks, tuple(sys.argv) if reach.has_argv else None,
+                  zone_and_locale)
         if (state := self._last_state) is None or state != fields:
             state = self._last_state = State(*fields)
         if series:
@@ -226,14 +230,14 @@ class Snapshots:
             known = mentioned(things, own_modules), kept
             _remember(self._mentioned, key, known)
         modules = frozenset(thing.__module__ for thing in things if is_in_modules(thing, own_modules))
-        variables = [place for place in known[0].variables if place != ZONE or not self._has_zone]
-        return Reach(modules, variables, known[0].has_argv, key, kept)
+        return Reach(modules, known[0].variables, known[0].has_argv, key, kept)
 
-    def _environment(self) -> frozenset[str]:
-        """Returns the names in os.environ, as the same object while they do not change."""
-        if (keys := getattr(os.environ, "_data", os.environ).keys()) != self._environment_keys:  # decoding is slow
-            self._environment_keys, self._environment_names = set(keys), frozenset(os.environ)
-        return self._environment_names
+    def _environment(self) -> tuple[Any, dict[str, int], regional.Regional]:
+        """Returns a copy of os.environ and its fields of a State, as the same objects while it does not change."""
+        if (now := getattr(os.environ, "_data", os.environ)) != self._environ[0]:  # decoding is slow
+            marks = {name: mark_of(value) for name, value in os.environ.copy().items() if name not in self._chosen}
+            self._environ = dict(now), marks, regional.of_this_process(self._chosen)
+        return self._environ
 
     def forget_variables(self) -> None:
         """The next call pickles all its global variables again."""
@@ -243,21 +247,22 @@ class Snapshots:
                 series: Series | None) -> tuple[Definitions, int]:
         """Pickles the definitions. Also returns how many bytes of memory they add.
 
-        A long loop of submit() must not pickle a large global table each time. Once that has cost REPEAT_SECONDS, large
-        definitions are reused until forget_variables(), provided that only the contents of bulky objects can differ.
+        A long loop of submit() pickles a large global table each time. If differences are accepted and that has cost
+        REPEAT_SECONDS, large definitions are reused until forget_variables(), provided that only the contents of bulky
+        objects can differ.
         """
         start, now = time.thread_time(), series.settings if series else settings()
         digest, bulky = self._outline(roots, own_modules, now) if self._large else (b"", [])
         if known := self._large.get(digest):
-            hazards.warn("the large global variables of this function take too long to read for each submit(). While "
-                         "earlier calls are unfinished, a change inside one of them may not reach later calls. Use "
-                         "map(), which reads them once, and pass what changes as an argument.")
             return known.definitions, 0
         file, pickler = self._write(roots, own_modules, series, now)
         definitions = _definitions(file, pickler, roots)
         if sum(len(piece.data) for pieces in definitions.pickled for piece in pieces) - file.new_bytes >= LARGE_BYTES:
             self._repeat_seconds += time.thread_time() - start
-            if self._repeat_seconds > REPEAT_SECONDS:
+            if self._repeat_seconds > REPEAT_SECONDS and self.is_strict:
+                warn("each submit() reads the large global variables of its function again, which is slow. Use map(), "
+                     "which reads them once, or pass them as arguments from put().")
+            elif self._repeat_seconds > REPEAT_SECONDS:
                 digest, bulky = (digest, bulky) if digest else self._outline(roots, own_modules, now)
                 if bulky:
                     _remember(self._large, digest, Large(definitions, bulky))
@@ -268,7 +273,7 @@ class Snapshots:
     def _write(self, roots: Sequence[Any], own_modules: Collection[str], series: Series | None,
                now: Settings) -> tuple[Writer, DefinitionPickler]:
         file, pinned = Writer(self.pieces, series), series.pinned if series else None
-        pickler = DefinitionPickler(file, file.keep_inside, own_modules)
+        pickler = DefinitionPickler(file, file.keep_inside, own_modules, self.is_strict)
         pickler.write(roots, self.initializer, now, pinned, file.end_first)
         views = self._views.find(pickler, lambda other: other.write(roots, self.initializer, now, pinned))
         has_nan = any(sharing.NAN in part.data for part in file.pickled().parts)

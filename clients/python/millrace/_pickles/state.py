@@ -2,8 +2,8 @@
 """Process state that a local pool inherits through fork, but a job starts without. Used in the client and on workers.
 
 Settings of libraries are sent. Variables of own modules and environment variables are not: they may hold secrets, local
-paths, or flags for work that only the client has done. Nor is the time zone, which has no portable name. A job reports
-those that its calls depend on, and the client warns if its own values differ.
+paths, or flags for work that only the client has done. A job reports those that its calls depend on, and the calls
+raise if the client's values differ.
 """
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ import functools
 import importlib
 import os
 import sys
-import time
 import types
 import zlib
 from collections import deque
@@ -24,17 +23,14 @@ from . import tables
 
 Place = tuple[str, ...]  # a module, a variable in it, and perhaps an attribute of that class
 
-ZONE: Place = "time", "timezone"  # stands for the offsets from UTC at ZONE_TIMES
-ZONE_TIMES = 1_768_478_400, 1_784_116_800  # in January and July 2026
 ITEMS_MAX = 1000  # items that a fingerprint covers
 SAMPLE_ITEMS = 100  # sampled from a longer list or array
 DECIMAL_FIELDS = "prec", "rounding", "Emin", "Emax", "capitals", "clamp"
 DECIMAL_DEFAULT = (28, "ROUND_HALF_EVEN", -999999, 999999, 1, 0), ("DivisionByZero", "InvalidOperation", "Overflow")
 NUMPY_DEFAULT = {"divide": "warn", "over": "warn", "under": "ignore", "invalid": "warn"}
 NUMPY_CALLING = {"call", "log"}  # the modes that use the object of seterrcall()
-ENVIRON_MODULES = "os", "collections.abc", "_collections_abc", "posixpath"  # implement getenv(), expandvars() etc.
 HIDDEN_GENERATORS = (("random", "_inst"), ("numpy.random.mtrand", "_rand"))  # used by random(), numpy.random.rand()
-VALUE_MODULES = "datetime", "decimal", "fractions", "re", "uuid", "ipaddress"  # repr() shows an object's value
+VALUE_MODULES = "datetime", "decimal", "fractions", "uuid", "ipaddress"  # repr() shows an object's value
 PANDAS_VALUES = "Timestamp", "Timedelta", "Period", "Interval"  # str() shows the value
 PLAIN_MODULES = "argparse", "types", "collections"  # the attributes of their objects are the value
 
@@ -108,9 +104,7 @@ def fingerprints(places: Iterable[Place]) -> dict[Place, int]:
     found = {}
     for place in places:
         module, name, *attribute = place
-        if place == ZONE:
-            found[place] = zlib.crc32(ascii([time.localtime(when).tm_gmtoff for when in ZONE_TIMES]).encode())
-        elif variables := variables_of(module):
+        if variables := variables_of(module):
             with suppress(Exception):  # a descriptor of the class may raise
                 value = getattr(variables.get(name), attribute[0], None) if attribute else variables.get(name)
                 if (number := fingerprint(value)) is not None:
@@ -129,6 +123,11 @@ def shortened(found: Iterable[tuple[Place, int]]) -> list[tuple[Place, int]]:
     return [(place, number & 0xFFFF) for place, number in found]
 
 
+def mark_of(value: str | bytes) -> int:
+    """The same for the value of an environment variable."""
+    return zlib.crc32(os.fsencode(value)) & 0xFFFF
+
+
 def _summary(value: Any, budget: int) -> Any:
     """Summarises a value, ignoring what differs between machines: addresses, absolute paths, set order, last digits."""
     kind = type(value)
@@ -139,7 +138,9 @@ def _summary(value: Any, budget: int) -> Any:
         return value.name
     if issubclass(kind, (int, float, complex)):
         return hex(value) if issubclass(kind, int) else f"{value:.12g}"
-    if kind is range or kind.__module__ in VALUE_MODULES:
+    if kind.__module__ == "re" and kind.__name__ == "Pattern":  # its alternatives often come from a set
+        return value.flags, sorted(ascii(value.pattern).replace("(", "|").replace(")", "|").split("|"))
+    if kind is range or kind.__module__ in VALUE_MODULES and kind.__repr__ is not object.__repr__:
         return repr(value)
     if kind.__name__ in PANDAS_VALUES and kind.__module__.startswith("pandas"):
         return str(value)
@@ -209,15 +210,12 @@ class Observer:
         self._modules: Collection[str] = ()
         self._places: Collection[Place] = ()
         self._known_modules: set[str] | None = None  # None before the first definitions
-        self._imported = fingerprints([ZONE])  # the fingerprints before a call could change them
+        self._imported: dict[Place, int] = {}  # the fingerprints before a call could change them
         self._has_initializer = False
-        self._missing: set[str] = set()
-        self._watch_environment()
 
     def begin_job(self, modules: Collection[str], places: Collection[Place]) -> None:
         """modules: the own modules that its calls refer to. places: the variables that they may read."""
         self._modules, self._places = modules, places
-        self._missing.clear()
         if self._known_modules is not None:
             self.import_modules(has_initializer=self._has_initializer)
 
@@ -241,22 +239,3 @@ class Observer:
         """Changed variables are skipped: they are caches or counters, or the initializer or its imports set them."""
         return [(place, now) for place, now in fingerprints(self._places).items()
                 if self._imported.get(place, None if self._has_initializer else now) == now]
-
-    def missing_environment(self) -> list[str]:
-        """Returns the variables that the user's code did not find in os.environ, and did not set later."""
-        return sorted(self._missing.difference(os.environ))
-
-    def _watch_environment(self) -> None:
-        look_up = type(os.environ).__getitem__
-
-        def recording(environment: Any, name: Any) -> Any:
-            try:
-                return look_up(environment, name)
-            except KeyError:
-                frame = sys._getframe(1)
-                while frame.f_back and frame.f_globals.get("__name__") in ENVIRON_MODULES:
-                    frame = frame.f_back
-                if not is_library(frame.f_globals.get("__name__", "__main__")):
-                    self._missing.add(os.fsdecode(name))
-                raise
-        setattr(type(os.environ), "__getitem__", recording)

@@ -12,8 +12,8 @@ from contextlib import suppress
 
 from .state import is_library, variables_of
 
-# NumPy has a rule of its own. The others are sent with the calls, or only wrap them.
-UNCOMPARED = {"numpy", "cloudpickle", "millrace", "millrace_worker", "joblib", *sys.stdlib_module_names}
+# These are sent with the calls, or only wrap them.
+UNCOMPARED = {"cloudpickle", "millrace", "millrace_worker", "joblib", *sys.stdlib_module_names}
 
 
 def installed(modules: Iterable[str]) -> dict[str, str]:
@@ -25,6 +25,11 @@ def installed(modules: Iterable[str]) -> dict[str, str]:
 def are_equal(one: str, other: str) -> bool:
     """2.1 equals 2.1.0 and 2.1.0+cpu."""
     return len({re.sub(r"(\.0)*(\+.*)?$", "", version) for version in (one, other)}) == 1
+
+
+def are_compatible(one: str, other: str) -> bool:
+    """Whether the major versions are equal."""
+    return one.partition(".")[0] == other.partition(".")[0]
 
 
 def _package_of(module: str) -> str | None:

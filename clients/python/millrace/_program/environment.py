@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 from .. import rebuild
 from .._pickles import hazards
-from .._pickles.records import Report, Setup, State
+from .._pickles.records import Outcome, Report, Setup, State
 from .._worker.raised import is_lack_of_memory
-from ..errors import MillraceError, Refused, WrongPython, add_note
+from ..errors import DiffersFromLocal, MillraceError, Refused, WrongPython, add_note
 from ..unpacking import RemoteTraceback
 from . import lookups, patch, program
 from .data import DataSender
@@ -36,6 +36,7 @@ RESTART_SECONDS = 30  # the same for a worker that restarts
 TRIAL_VARIABLE = "MILLRACE="
 NO_JOB = "00000000-0000-7000-8000-000000000000"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
+VERSION_ERRORS = ImportError, AttributeError, TypeError  # what another version of a package typically causes
 
 Listed = dict[str, Any]  # an entry of GET /environments
 
@@ -67,7 +68,7 @@ class Environment:
         self._sent: set[str] = set()  # ids of programs
         self._lock = threading.Lock()
 
-    def for_rerun(self, earlier: Setup) -> Environment:
+    def for_rerun(self, earlier: Setup, is_strict: bool) -> Environment:
         """Returns this environment, with the earlier job's packages and name unless the user has chosen others. Raises
         MillraceError if it lacks variables of that job."""
         if missing := [name for name in earlier.variables if name not in self._variables.names()]:
@@ -77,9 +78,9 @@ class Environment:
         if self._packages:
             return self
         is_kept = not self._is_named and earlier.env in self._possible
-        if not is_kept and not self._is_named:
-            hazards.warn(f"these calls ran in the environment {earlier.env!r}, which the fleet no longer offers to "
-                         f"this program. They run again in {self.name!r}; choose another with Executor(env=).")
+        if not is_kept and not self._is_named and is_strict:
+            raise hazards.difference(f"these calls ran in the environment {earlier.env!r}, which the fleet no longer "
+                                     f"offers to this program. Choose another, as with Executor(env={self.name!r}).")
         return self.variant(earlier.env if is_kept else self.name, earlier.packages)
 
     def variant(self, name: str, packages: str | None) -> Environment:
@@ -131,21 +132,38 @@ class Environment:
             if refused.code == "bad-parameter":
                 raise ValueError(f"Executor() passes its other arguments to each job: {refused.detail}") from None
 
-    def explain(self, report: Report, version: Sent, states: Sequence[State]) -> None:
-        """Warns of differences between this process and the job, and adds notes to the errors that they cause."""
-        here, there = rebuild.numpy_version(), report.numpy
+    def explain(self, report: Report, version: Sent, states: Sequence[State], *, is_strict: bool,
+                discards_files: bool) -> bool:
+        """Replaces with DiffersFromLocal the values of the calls that differ from local ones, and adds advice to the
+        exceptions of others. states: one for each outcome. Returns whether it found a difference."""
         place = self._packages.origin if self._packages else f"the environment {self.name!r}"
-        hazards.check_packages(report, place)
-        if here and there and _major(here) != _major(there):
-            other = "" if self._packages else ", or choose another environment with env="
-            hazards.warn(f"this process has NumPy {here} and {place} has {there}. They compute with other types in "
-                         "places, and cannot read all of each other's objects: install the same major version on both "
-                         f"sides{other}.")
-        lookups.check(report, version)
-        hazards.check_state(report, states)
-        for error in (one.error for one in report.outcomes if one.error is not None):
-            if isinstance(error.__cause__, RemoteTraceback) and (note := self._advice(error, report, version)):
-                add_note(error, note)
+        lost = [] if discards_files else list(lookups.lost_files(report, version))
+        common, by_state = [], {}
+        if is_strict:
+            common = [*lookups.missed_files(report, version),
+                      *hazards.other_versions(report.packages, place, only_major=True)]
+            if report.variables or report.environment:
+                by_state = {key: list(hazards.state_differences(report, state))
+                            for key, state in {id(state): state for state in states}.items()}
+        has_difference = bool(lost or common or any(by_state.values()))
+        for number, (_, error, seconds, _) in enumerate(report.outcomes):
+            if error is None and not has_difference:
+                continue
+            causes = [*common, *by_state.get(id(states[number]), ())]
+            losses = lost if report.outside or report.writers is None or number in report.writers else []
+            if error is not None:
+                self._add_notes(error, report, version, place, causes + losses)
+            elif causes or losses:
+                error = hazards.difference(*losses, *causes) if causes else DiffersFromLocal("\n".join(losses))
+                report.outcomes[number] = Outcome(None, error, seconds)
+        return has_difference
+
+    def _add_notes(self, error: BaseException, report: Report, version: Sent, place: str, causes: list[str]) -> None:
+        advice = self._advice(error, report, version) if isinstance(error.__cause__, RemoteTraceback) else None
+        loaded = report.packages | ({"numpy": report.numpy} if report.numpy else {})
+        others = hazards.other_versions(loaded, place, only_major=False) if isinstance(error, VERSION_ERRORS) else ()
+        for note in dict.fromkeys(filter(None, [advice, *causes, *others])):
+            add_note(error, note)
 
     def _advice(self, error: BaseException, report: Report, version: Sent) -> str | None:
         if isinstance(error, ModuleNotFoundError):

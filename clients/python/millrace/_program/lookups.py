@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warns when the calls of a job saw different files than they would locally. watching.py is the worker's side."""
+"""Finds where the calls of a job saw or left other files than they would locally. watching.py is the worker's side."""
 from __future__ import annotations
 
 import errno
@@ -7,42 +7,43 @@ import fnmatch
 import glob
 import os
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
+from contextlib import suppress
+from itertools import chain, islice
 from pathlib import Path, PurePosixPath
 
-from .._pickles import hazards
 from .._pickles.records import Report
-from .._worker.watching import EXAMPLES_MAX, FileUse
+from .._worker.watching import FileUse
 from ..packer.fleet_secrets import is_fleet_secret
 from .files import name_of
 from .program import PACKAGE
 from .sources import Sent, StoredVersion
 
 MATCHES_MAX = 100_000  # matches compared per pattern
+SCRATCH = "For scratch files, use the module tempfile, or pass collect=False."
 
 
-def check(report: Report, version: Sent) -> None:
-    """Gives at most one warning of each type, with an example."""
+def lost_files(report: Report, version: Sent) -> Iterator[str]:
+    """Yields a text for the files that the calls wrote in their working directory, and one for those outside."""
+    if names := [*report.files.created, *report.files.changed]:
+        verb = "wrote" if report.files.created else "changed or removed the sent files"
+        yield (f"a call {verb} {', '.join(names)} in its working directory on the worker, and that is lost. Return the "
+               "contents, or get such files with Executor(collect=FOLDER), which works for all but hidden files and "
+               f"spawn(). {SCRATCH}")
+    if names := [path for path, _ in report.outside if not os.path.isabs(path) or _is_in(path, _roots(version))]:
+        yield (f"a call wrote {', '.join(names)} outside its working directory on the worker, and that is lost. Write "
+               f"below the working directory by a relative path, and use Executor(collect=FOLDER). {SCRATCH}")
+
+
+def missed_files(report: Report, version: Sent) -> Iterator[str]:
+    """Yields an example of the files that the calls did not find, and one of those that their searches missed."""
     use = report.files
-    if use.created:
-        hazards.warn("files that calls write into their working directory stay on the worker and are deleted with "
-                     "their process. To get them, submit the calls with Executor(collect=FOLDER). For scratch files, "
-                     "use the module tempfile.")
-    if use.changed:
-        hazards.warn(f"calls have changed or removed sent files ({', '.join(use.changed)}). A worker has its own "
-                     "copies, so the changes are lost. Executor(collect=FOLDER) brings back those that are not hidden.")
-    if outside := [path for path, is_own in report.outside if is_own or _is_in(path, _roots(version))]:
-        place = "the temporary folder" if outside[0].startswith("/") else "../ or ~/"
-        hazards.warn(f"files that calls write outside their working directory, here below {place}, stay on the worker "
-                     "and are deleted with their process. Write them below the working directory by a relative path, "
-                     "and bring them back with Executor(collect=FOLDER); or use the module tempfile for scratch files.")
-    if not use.missing and not use.patterns:
+    if not use.missing and not use.patterns and version.absent.issuperset(report.missed_before):
         return
     raised = {os.path.normpath(path) for one in report.outcomes
               if one.error is not None and (path := path_of(one.error))}
-    for texts in _missed(use, version, raised.union(map(os.path.dirname, raised))), _searched(use, version):
-        if text := next(texts, None):
-            hazards.warn(text)
+    missed = _missed(use, version, raised.union(map(os.path.dirname, raised)))
+    yield from islice(chain(missed, _missed_before(report, version)), 1)
+    yield from islice(_searched(use, version), 1)
 
 
 def path_of(error: BaseException) -> str | None:
@@ -111,24 +112,27 @@ def advice_on_data(error: OSError, use: FileUse, version: Sent) -> str | None:
 
 
 def _missed(use: FileUse, version: Sent, raised: set[str]) -> Iterator[str]:
-    """Yields warnings about missing files. raised: the paths that an exception already names."""
+    """raised: the paths that an exception already names."""
     for path, is_own in use.missing:
-        if path not in raised and (is_own or not os.path.isabs(path) or _is_in(path, [use.folder, *_roots(version)])):
-            for here in _places(path, use, version):
-                if os.path.exists(here):
-                    yield f"a call did not find a file: {advice(here, version)}"
-            if is_own and (text := advice_outside_module(path, use, version)):
+        if is_own and path not in raised:
+            for here in filter(os.path.exists, _places(path, use, version)):
+                yield f"a call did not find a file: {advice(here, version)}"
+            if text := advice_outside_module(path, use, version):
                 yield f"a call did not find a file: {text}"
-            if (is_own and isinstance(version, StoredVersion) and version.is_foreign
-                    and len(version.unchecked) < EXAMPLES_MAX):
-                version.unchecked.add(path)
-                yield (f"a call did not find {path}. If the machine that sent the map has this file, the results may "
-                       "differ from a run there. Send it with Executor(files=[PATH]), and open it by a relative path.")
+
+
+def _missed_before(report: Report, version: Sent) -> Iterator[str]:
+    """A newer file is no miss: the program may have saved there what an earlier call returned."""
+    for path in sorted(set(report.missed_before) - version.absent):
+        for here in _places(path, report.files, version):
+            with suppress(OSError):
+                if os.stat(here).st_ctime < version.packed_at:
+                    yield f"the process of this call did not find a file earlier: {advice(here, version)}"
+        version.absent.add(path)
 
 
 def _searched(use: FileUse, version: Sent) -> Iterator[str]:
-    """Yields warnings about glob patterns. A harmless pattern is checked once per archive: it may cover a large
-    tree."""
+    """A harmless pattern is checked once per archive: it may cover a large tree."""
     for pattern in use.patterns:
         name = os.path.relpath(pattern, use.folder) if _is_in(pattern, [use.folder]) else pattern
         if os.path.isabs(name) or pattern in (archive := version.packed()).searched:
@@ -171,10 +175,10 @@ def _bases(version: Sent) -> list[str]:
 
 
 def _roots(version: Sent) -> list[str]:
-    """Returns the folders of the user's files. Lookups elsewhere come from libraries."""
+    """Returns the folders of the user's files, except those that hold everyone's temporary files."""
     paths = ["", os.path.dirname(version.main_file), *map(str, version.paths)]
-    folders = [os.path.abspath(os.path.join(version.folder, path)) for path in paths]
-    return [folder for folder in folders if folder != os.path.dirname(folder)]
+    folders = {os.path.abspath(os.path.join(version.folder, path)) for path in paths}
+    return sorted(folders - {"/", "/tmp", "/dev/shm"})
 
 
 def _sent_name(path: str, version: Sent) -> str | None:
@@ -193,5 +197,5 @@ def _is_in(path: str, folders: Iterable[str]) -> bool:
 
 
 def _is_code(path: str, version: Sent) -> bool:
-    """Such files are ignored, or every listing of the working directory would cause a warning."""
+    """Such files are ignored, or every listing of the working directory would differ."""
     return "__pycache__" in Path(path).parts or os.path.abspath(path) == version.main_file

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any
 
 from .._http.body import Body
-from .._pickles import hazards
+from .._warn import warn
 from ..client import Client
 from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython, add_note
 from ..job import Job
@@ -88,7 +88,7 @@ class Packed(Packages):
             super().__init__(client, found["env"], str(prefix), f"Install its package in {prefix}")
         self._id = found["id"]
         for notice in found["notices"]:
-            hazards.warn(notice)
+            warn(notice)
         prefixes = [prefix, *map(Path, found["layers"])]
         self.editable = {path for path in map(Path, found["editable"]) if path.name != PACKAGE.name  # is sent anyway
                          and not any(_is_hidden(path, one) for one in prefixes)}

@@ -16,6 +16,7 @@ import socket
 import sys
 import tarfile
 import threading
+import time
 import types
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -70,14 +71,17 @@ class Version:
     modules    the own modules that are loaded, by name
     new_data   returns the Data for an archive
     collects   as for program.archive()
+    is_strict  refuses a module that was edited after its import
     """
 
     folder = ""  # as in StoredVersion
 
     def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType],
-                 new_data: Callable[[], Data], collects: bool) -> None:
+                 new_data: Callable[[], Data], collects: bool, is_strict: bool) -> None:
         self.imported, self.modules, self._files, self._new_data = imported, modules, files, new_data
-        self.paths, self._collects = files | imported, collects
+        self.paths, self._collects, self._is_strict = files | imported, collects, is_strict
+        self.packed_at = time.time()  # for the first time
+        self.absent: set[str] = set()  # paths that lookups.py has found not to have existed then
         self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
         self._specs = [(name, module, getattr(module, "__spec__", None)) for name, module in modules.items()]
         self._loaded = {getattr(module, "__file__", None) for module in modules.values()}
@@ -111,9 +115,10 @@ class Version:
 
     def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
         for module in self.modules.values():
-            if _is_edited(module):
-                hazards.warn(f"{module.__file__} has changed since it was imported. The fleet runs the new code and "
-                             f"this process the old: call importlib.reload({module.__name__}), or restart the program.")
+            if self._is_strict and _is_edited(module):
+                raise hazards.difference(f"{module.__file__} has changed since it was imported. The fleet would run "
+                                         "the new code and this process the old: call "
+                                         f"importlib.reload({module.__name__}), or restart the program.")
         with files_lock:
             self._archive = Archive(self._files, self.imported, self._new_data(), self._collects)
             self._packed_stamps = stamps
@@ -132,18 +137,17 @@ class Version:
 class StoredVersion:
     """What the reader of a named map knows of the sender's Version and its Archive.
 
-    folder       where relative paths start; "" for the working directory
-    is_foreign   the sender's folder is not on this machine
+    folder   where relative paths start; "" for the working directory, also if this machine lacks the sender's
     """
 
     def __init__(self, setup: Setup) -> None:
-        self.is_foreign = bool(setup.folder) and not os.path.isdir(setup.folder)
-        self.folder = "" if self.is_foreign or setup.folder == os.getcwd() else setup.folder
+        self.folder = "" if not os.path.isdir(setup.folder) or setup.folder == os.getcwd() else setup.folder
+        self.packed_at = setup.packed_at
         self.main_file, self.aliases = setup.main_file, dict(setup.aliases)
         self.imported = set(map(Path, setup.imported))
         self.paths = self.imported.union(Path(file) for file in setup.files if not is_address(file))
         self.searched: set[str] = set()
-        self.unchecked: set[str] = set()  # missing files that lookups.py has reported because of is_foreign
+        self.absent: set[str] = set()
         self._tops = {PurePosixPath(name_of(path)) for path in self.paths}
         self._tops |= {PurePosixPath(PurePosixPath(file).name) for file in setup.files if is_address(file)}
         self._others = {*map(PurePosixPath, self.aliases), *(above for top in self._tops for above in top.parents)}
@@ -165,9 +169,9 @@ def account() -> str:
     return hashlib.sha256(ascii((socket.gethostname(), os.path.expanduser("~"))).encode()).hexdigest()[:16]
 
 
-def files_for_rerun(earlier: Setup, now: Version) -> list[Path | str]:
-    """Returns paths that give a job's files their old names, and warns of the rest. In another folder or account, the
-    same path is another file, which nobody has chosen to send."""
+def files_for_rerun(earlier: Setup, now: Version, is_strict: bool) -> list[Path | str]:
+    """Returns paths that give a job's files their old names, and if is_strict raises for the rest. In another folder or
+    account, the same path is another file, which nobody has chosen to send."""
     found: list[Path | str] = [file for file in earlier.files if is_address(file)]
     missing = []
     for path in (Path(file) for file in earlier.files if not is_address(file)):
@@ -178,9 +182,9 @@ def files_for_rerun(earlier: Setup, now: Version) -> list[Path | str]:
             found.append(place)
         else:
             missing.append(str(path))
-    if missing:
-        hazards.warn(f"these calls run again without {', '.join(map(repr, missing))}, which they got from "
-                     f"{earlier.folder}. If they need these files, attach the map with Executor(files=).")
+    if missing and is_strict:
+        raise hazards.difference(f"these calls would run again without {', '.join(map(repr, missing))}, which they got "
+                                 f"from {earlier.folder}. Attach the map with Executor(files=).")
     return found
 
 
@@ -190,12 +194,12 @@ class Sources:
     files      the paths and addresses that the user named
     editable   modules that are sent even if nothing seems to import them, unless .gitignore lists them
     sender     knows the fleet's limits and objects; without it, all files are in the program
-    collects   as for program.archive()
+    collects   as for program.archive(), and is_strict as for Version
     """
 
     def __init__(self, files: Sequence[str | os.PathLike[str]], editable: Iterable[Path] = (),
-                 sender: DataSender | None = None, collects: bool = False) -> None:
-        self._collects = collects
+                 sender: DataSender | None = None, collects: bool = False, is_strict: bool = True) -> None:
+        self._collects, self._is_strict = collects, is_strict
         self._files, self._editable = {Path(file) for file in files if not is_address(file)}, set(editable)
         self._ignored = set(filter(is_ignored_by_git, self._editable))
         program.check(self._files)
@@ -220,7 +224,8 @@ class Sources:
                     editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
                     paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
                     if not version or is_reloaded or (paths, modules) != (version.imported, version.modules):
-                        version = self._version = Version(self._files, paths, modules, self._new_data, self._collects)
+                        version = self._version = Version(self._files, paths, modules, self._new_data, self._collects,
+                                                          self._is_strict)
                 self._module_count, self._imports = count, imports
             if has_new_files:
                 version.may_be_stale = True

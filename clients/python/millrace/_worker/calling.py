@@ -2,7 +2,8 @@
 """Runs the calls of a job on a worker. packing.py and unpacking.py are the client's side.
 
 The job's files are `input`, and large arrays and results of other jobs, named by their ids. `input` has two pickles:
-        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..], "limits": records.Limits}
+        {"python": [3, 11], "cloudpickle": "2.2.0", "modules": [..], "variables": [..], "limits": records.Limits,
+         "regional": regional.Regional, "discards": whether written files may be lost}
         [(definitions, call, [the value of each future in its arguments], sys.argv or None), ..]
       Definitions, call and values are each (parts of a pickle, its buffers). A part or buffer is bytes, or
       (file, offset, length). snapshots.py describes what the pickles hold. Equal parts are stored once.
@@ -15,9 +16,10 @@ pickled exception, the traceback as text). The JSON has
         numpy      NumPy's version, if it is loaded
         files      the files that the calls wrote or did not find (watching.FileUse)
         variables  [[place, fingerprint], ..] of the variables that no call or initializer changed (state.py)
-        missing    environment variables that the calls did not find
+        missing    what the program's code got from os.environ (environ.py)
         packages   the versions of the installed packages that the pickles refer to
         outside    files that the calls wrote outside the working directory
+        writers, missed_before   as in records.Report
 With collect=, the first pickle has "runs", a records.Run for each call. The result then ends with the contents of the
 files that the calls wrote, and the JSON has
         collected  the listing of gathering.Gathered
@@ -37,8 +39,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import rebuild
-from .._pickles import state, versions
-from . import raised, watching
+from .._pickles import regional, state, versions
+from . import environ, raised, watching
 
 if TYPE_CHECKING:
     from .._pickles.records import Run
@@ -72,7 +74,7 @@ class Runner:
     def __init__(self) -> None:
         self._process = os.getpid()
         self._files: Mapping[str, int] = {}
-        self._observer, self._watcher = state.Observer(), watching.Watcher()
+        self._regional, self._observer, self._watcher = regional.Applier(), state.Observer(), watching.Watcher()
         self._argv: tuple[str, ...] | None = None
         self._loaded: Packed | None = None
         self._calls = 0
@@ -81,6 +83,7 @@ class Runner:
         self._progress = raised.open_progress()
         self._gatherer: Gatherer | None = None
         self._runs: Sequence[Run] = ()  # of this job's calls, if their files are collected
+        self._environ = environ.EnvironWatcher()  # last, so that it sees none of the above
 
     @functools.cached_property
     def _main(self) -> Any:
@@ -93,7 +96,7 @@ class Runner:
         budget, bytes_max, calls_max = head["limits"]
         outcomes, is_late = self._run_calls(calls[:calls_max and calls_max - self._calls], budget, bytes_max)
         self._calls += len(outcomes)
-        return self._end_job(outcomes, start, self._calls == calls_max, self._observe(is_late))
+        return self._end_job(outcomes, start, self._calls == calls_max, self._observe(outcomes, is_late))
 
     def _begin_job(self, files: Mapping[str, int], name: str) -> tuple[dict[str, Any], list[Any]]:
         """Returns the two pickles of the input file with this name."""
@@ -108,21 +111,25 @@ class Runner:
         if self._runs and not self._gatherer:
             from . import gathering  # few processes need its imports
             self._gatherer = gathering.Gatherer(self._watcher)
+        self._watcher.discards = head.get("discards", False)
+        self._environ.watch(self._regional.apply(head["regional"]))
         self._observer.begin_job(head["modules"], head["variables"])
         if self._main.has_closures():  # they are arguments rather than globals, so their variables start anew
             self._loaded = None
         return head, calls
 
-    def _observe(self, is_late: bool) -> dict[str, Any]:
-        """Returns members of the result's JSON."""
-        return {"late": is_late, "numpy": rebuild.numpy_version(), "files": self._watcher.report(bool(self._runs)),
-                "variables": self._observer.unchanged_variables(), "missing": self._observer.missing_environment(),
-                "packages": versions.installed(list(rebuild.pickled_modules)),
-                "outside": self._watcher.written_outside()}
+    def _observe(self, outcomes: list[Outcome], is_late: bool) -> dict[str, Any]:
+        """Returns members of the result's JSON. What a call missed before it raised is in no cache."""
+        is_kept, watcher = all(one.has_returned for one in outcomes), self._watcher
+        return {"late": is_late, "numpy": rebuild.numpy_version(), "missed_before": watcher.missed_before(),
+                "files": watcher.report(bool(self._runs), is_kept), "writers": watcher.writers,
+                "variables": self._observer.unchanged_variables(), "missing": self._environ.report(is_kept),
+                "packages": versions.installed(list(rebuild.pickled_modules)), "outside": watcher.written_outside()}
 
     def _end_job(self, outcomes: list[Outcome], start: float, is_last: bool, observed: dict[str, Any]) -> Answer:
         raised.report(self._progress, [one.cause for one in outcomes if not one.has_returned])
-        has_wrong_files = bool(observed["files"].changed)  # the next job needs them as they were sent
+        # The next job needs the files as they were sent, and none beside them that it could overwrite unseen.
+        has_wrong_files = bool(observed["files"].changed) or any(is_beside for _, is_beside in observed["outside"])
         is_last = is_last or has_wrong_files or self._is_out_of_memory
         head: dict[str, Any] = {"cost": self._cost(outcomes, start), **observed}
         if not self._gatherer:
@@ -156,6 +163,7 @@ class Runner:
             outcomes[-1] = outcomes[-1]._replace(parts=[bytes(part) for part in outcomes[-1].parts])
         if self._gatherer:
             rebuild.after_call = functools.partial(self._gatherer.after_call, len(outcomes), self._runs[len(outcomes)])
+        self._watcher.call = len(outcomes)
         outcomes.append(self._run(*call))
         if os.getpid() != self._process:  # the call has forked, and both processes have returned
             os._exit(0)
@@ -185,7 +193,9 @@ class Runner:
             function, args, kwargs = _load_call(self._open(main.definitions, *call, values))
         except BaseException as error:  # a module may be missing here, or exit on import
             return self._failure(error, None)
-        if is_first:  # the first call's imports count as overhead
+        if is_first:  # the first call's imports count as overhead, and later calls depend on them
+            self._environ.keep()
+            self._watcher.keep()
             start, start_cpu = time.perf_counter(), time.process_time()
         try:
             parts = main.dump(function(*args, **kwargs))

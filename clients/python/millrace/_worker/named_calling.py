@@ -10,7 +10,8 @@ The second is a list of
         (the call's number in the map, the key of its definitions, a call as in calling.py, the table of its arguments)
 Before the call's values come its arguments (arguments.py): (parts, buffers, values). portable.py has keys and tables.
 
-The result is as in calling.py, with "setup" in the JSON. Two pickles follow. One has for each call
+The result is as in calling.py, with "setup" in the JSON, and "is_doubtful" if a reader may find that a call differs
+from a local one. Two pickles follow. One has for each call
         (its number, the table of its outcome, None if it returned, else (its arguments as in the pack, their table))
 The other has "origin" and "states", as far as a reader needs them. The result repeats all this because the fleet keeps
 the input only of a job that has not completed. Collected files come last.
@@ -64,10 +65,12 @@ class NamedRunner(Runner):
         self._calls += len(outcomes)
         _, _, calls_max = head["limits"]
         is_last = has_run_out or calls_max is not None and self._calls + len(outcomes) > calls_max
-        observed = self._observe(is_late=False)
+        observed = self._observe(outcomes, is_late=False)
         observed["variables"] = shortened(observed["variables"])
-        answer = self._end_job(outcomes, start, is_last, observed | {"setup": head["setup"]})
-        answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, _about_sender(head, observed, outcomes)))
+        about = _about_sender(head, observed, outcomes)
+        answer = self._end_job(outcomes, start, is_last,
+                               observed | {"setup": head["setup"], "is_doubtful": any(about.values())})
+        answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, about))
         return answer
 
 
@@ -78,7 +81,12 @@ def _kept(read: Callable[[Any], bytes], parts: list[Any], buffers: list[Any], va
 
 
 def _about_sender(head: dict[str, Any], observed: dict[str, Any], outcomes: list[Outcome]) -> dict[str, Any]:
-    is_needed = observed["files"].missing or observed["files"].patterns or not all(one.has_returned for one in outcomes)
-    states = [(dict(variables.items() - observed["variables"]), environment.intersection(observed["missing"]))
+    use, read = observed["files"], observed["missing"]
+    states = [(dict(variables.items() - observed["variables"]),
+               frozenset(name for name, mark in read.items() if environment.get(name, mark) != mark))
               for variables, environment in head["states"]]
-    return {"origin": head["origin"] if is_needed else {}, "states": list(filter(any, states))}
+    states = list(filter(any, states))
+    is_needed = (states or use.created or use.changed or use.missing or use.patterns or observed["missed_before"]
+                 or observed["outside"] or not all(one.has_returned for one in outcomes))
+    accepted = {"accepts_differences": True} if head["origin"].get("accepts_differences") else {}
+    return {"origin": head["origin"] if is_needed else accepted, "states": states}

@@ -2,7 +2,8 @@
 """Records on a worker how the calls of a job use files. lookups.py compares the record with the client's folders.
 
 A function that misses a file often continues with a default, and files that it writes are deleted with its process.
-Neither raises an error, so the job reports both.
+Neither raises an error, so the job reports both. A process may keep such a default, so it repeats its first misses in
+the reports of its later jobs.
 """
 from __future__ import annotations
 
@@ -21,11 +22,14 @@ from .._pickles.state import is_library
 from ..packer.hidden import CACHES
 
 NOTES_MAX = 1000  # per type of record
+KEPT_MAX = 20
 EXAMPLES_MAX = 5
 SCAN_FILES, SCAN_SHARE = 100, 20  # scans of more files than this take at most 1/20 of the time
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob",
           "tempfile.mkstemp", "tempfile.mkdtemp", "os.rename"}
+# After these, any file may have changed.
+UNSEEN_WRITES = {"os.system", "subprocess.Popen", "os.posix_spawn", "os.fork", "sqlite3.connect", "os.remove"}
 # Modules that access a path on behalf of their caller.
 HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
            "tokenize"}
@@ -34,6 +38,8 @@ SEARCHERS = {"importlib", "_frozen_importlib", "_frozen_importlib_external", "zi
 NO_LOOKUPS = {"realpath", "resolve", "makedirs", "mkdir"}
 LISTERS = {"walk", "_walk", "iterdir"}
 REWRITTEN, APPENDED = "w", "a"
+MACHINE = "/proc/", "/sys/", "/dev/"  # what a program finds there is right for the machine that it runs on
+BY_LIBRARY, FOR_PROGRAM, BY_PROGRAM = range(3)  # who has looked for a path; in the middle, a library that was given it
 
 _stat = os.stat
 
@@ -45,7 +51,7 @@ class FileUse(NamedTuple):
     home: str
     created: list[str]  # examples
     changed: list[str]  # examples of sent files that were changed or removed
-    missing: list[tuple[str, bool]]  # paths that were not found, and whether the program's own code asked for them
+    missing: list[tuple[str, bool]]  # paths that were not found, and whether the program's own code named them
     patterns: list[str]  # that the user's code searched for; listing a folder counts as FOLDER/*
 
 
@@ -71,24 +77,55 @@ class Watcher:
         self._read_only: dict[str, int] = {}  # large data, with its inode
         self._before = dict(self._scan("", has_caches=True, is_first=True))
         self._modes: dict[str, str] | None = None  # recorded once take_modes() was called
-        self._missing: dict[str, bool] = {}
+        self._missing: dict[str, int] = {}  # with who has looked
         self._patterns: set[str] = set()
-        self._created: set[str] = set()
+        self._kept_missing: set[str] = set()
+        self._kept_patterns: set[str] = set()
+        self._left: dict[str, Stamp] = {}  # the new files at the last scan
         self._next_scan = 0.0
+        self.discards = False  # the client does not want the files that calls write
+        self.call = 0  # the place of the running call in its job
+        self._written: dict[str, set[int]] = {}  # the calls in which Python has opened each name for writing
+        self.writers: list[int] | None = None  # as in records.Report, after report()
         self._beside = self._list_beside()
-        self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), ""), "/tmp/", "/dev/shm/"
+        self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), "")
         self._scratch: set[str] = set()  # what the module tempfile has made there
-        self._in_temporary: dict[str, bool] = {}
+        self._in_temporary: set[str] = set()  # the program's own folder may be there
         sys.addaudithook(self._hook())
         for name in "stat", "lstat", "access":
             setattr(os, name, self._wrapped(getattr(os, name)))
 
-    def report(self, is_collecting: bool) -> FileUse:
+    def report(self, is_collecting: bool, is_kept: bool) -> FileUse:
         """Returns the use since the last report. is_collecting: the Gatherer reports new and changed files."""
-        missing, patterns, self._missing, self._patterns = self._missing, self._patterns, {}, set()
+        if is_kept:
+            self.keep()
+        missing = [(path, who != BY_LIBRARY) for path, who in self._missing.items() if not self._has_made(path, who)]
+        patterns, self._missing, self._patterns = self._patterns | self._kept_patterns, {}, set()
         created, changed = ([], []) if is_collecting or time.monotonic() < self._next_scan else self._find_writes()
-        return FileUse(self.folder, self._home, created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX], list(missing.items()),
-                       sorted(patterns))
+        written, self._written, self.writers = self._written, {}, None
+        if (lost := created + changed) and all(name in written for name in lost):
+            self.writers = sorted({call for name in lost for call in written[name]})
+        return FileUse(self.folder, self._home, [] if self.discards else created[:EXAMPLES_MAX], changed[:EXAMPLES_MAX],
+                       missing, sorted(patterns))
+
+    def keep(self) -> None:
+        """What was missed so far counts for all later jobs."""
+        if self._missing or self._patterns:
+            missing = (path for path, who in self._missing.items() if who != BY_LIBRARY)
+            for kept, new in (self._kept_missing, missing), (self._kept_patterns, self._patterns):
+                kept.update(itertools.islice(new, KEPT_MAX - len(kept)))
+
+    def missed_before(self) -> list[str]:
+        """Returns the kept paths that are still missing."""
+        if self._kept_missing:
+            self._kept_missing = {path for path in self._kept_missing
+                                  if not _is_readable(os.path.join(self.folder, path))}
+        return sorted(self._kept_missing)
+
+    def _has_made(self, path: str, who: int) -> bool:
+        """Programs look for a folder before they make it, and libraries for a file before they write it."""
+        path = os.path.join(self.folder, path)
+        return who != BY_LIBRARY and _is_readable(path) and (who == FOR_PROGRAM or os.path.isdir(path))
 
     def stamps(self, *, has_caches: bool) -> dict[str, Stamp]:
         """Returns all names below the working directory, except large data."""
@@ -119,14 +156,17 @@ class Watcher:
         return modes or {}
 
     def written_outside(self) -> list[tuple[str, bool]]:
-        """Returns examples of new files outside the working directory, and whether they are surely no library's."""
-        before, self._beside = self._beside, self._list_beside()
-        found = [(f"../{name}", True) for name in sorted(self._beside - before) if not name.startswith(".")]
-        found += [(path, is_own) for path, is_own in self._in_temporary.items() if _is_readable(path)]
-        self._in_temporary = {}
+        """Returns examples of new files outside the working directory, each with whether it is in ~ or ../."""
+        if self.discards:
+            return []
+        parent = os.path.dirname(self.folder)
+        found = [(f"../{name}", True) for name in sorted(self._list_beside() - self._beside)
+                 if not name.startswith(".") and _has_file(os.path.join(parent, name))]
+        found += [(path, False) for path in self._in_temporary if _is_readable(path)]
+        self._in_temporary = set()
         if len(self._scratch) > NOTES_MAX:
             self._scratch = set(filter(_is_readable, self._scratch))
-        return sorted(found, key=lambda one: not one[1])[:EXAMPLES_MAX]
+        return found[:EXAMPLES_MAX]
 
     def _list_beside(self) -> set[str]:
         """The parent of the working directory is also the job's home folder."""
@@ -135,12 +175,14 @@ class Watcher:
         return set()
 
     def _find_writes(self) -> tuple[list[str], list[str]]:
-        """Returns the new files and the changed sent files. After a long scan, short jobs skip the next ones."""
+        """Returns the new files and the changed sent files. After a long scan that found none, short jobs skip the
+        next ones, unless they seem to write."""
         start, stamps = time.monotonic(), self.stamps(has_caches=True)
-        if len(stamps) > SCAN_FILES:
+        before, self._left = self._left, {name: stamp for name, stamp in stamps.items() if name not in self._before}
+        created = [name for name, stamp in self._left.items() if not stat.S_ISDIR(stamp.mode)
+                   and not stamp.has_contents_of(before.get(name)) and CACHES.isdisjoint(name.split("/"))]
+        if len(stamps) > SCAN_FILES and (self.discards or not created):
             self._next_scan = start + SCAN_SHARE * (time.monotonic() - start)
-        created = stamps.keys() - self._before.keys() - self._created
-        self._created |= created
         return sorted(created), sorted(name for name, stamp in self._before.items()
                                        if not stamp.has_contents_of(stamps.get(name)))
 
@@ -163,7 +205,8 @@ class Watcher:
 
     def _hook(self) -> Callable[[str, tuple[Any, ...]], None]:
         """Returns the audit hook. Python calls it even for id(), and a function is much cheaper than a bound method."""
-        events, ignoring_errors = EVENTS, suppress(Exception)  # at exit the hook outlives this module's globals
+        # At exit the hook outlives this module's globals.
+        events, ignoring_errors = EVENTS | UNSEEN_WRITES, suppress(Exception)
 
         def audit(event: str, arguments: tuple[Any, ...]) -> None:
             if event in events:
@@ -174,6 +217,10 @@ class Watcher:
         return audit
 
     def _note(self, event: str, arguments: tuple[Any, ...], frame: types.FrameType) -> None:
+        if event in UNSEEN_WRITES:
+            if event != "os.remove" or os.path.abspath(os.fsdecode(arguments[0])).startswith(self.folder + "/"):
+                self._expect_writes()
+            return
         path = os.fsdecode("." if arguments[0] is None else arguments[0])
         if event == "glob.glob/2":
             _, is_recursive, root, _ = arguments
@@ -181,20 +228,33 @@ class Watcher:
         elif event.startswith("pathlib"):
             self._note_pattern(path, ("**/" if event.endswith("rglob") else "") + str(arguments[1]), frame)
         elif event.startswith("tempfile"):
-            self._scratch.add(path)
+            if not self.discards:
+                self._scratch.add(path)
         elif event == "open" and arguments[2] & os.O_CREAT:
             self._note_write(os.path.abspath(path), frame)
             self._note_mode(path, arguments[2])
         elif event == "os.rename":
+            self._note_writer(os.path.abspath(os.fsdecode(arguments[1])))
             self._note_mode(os.fsdecode(arguments[1]), os.O_TRUNC)
         elif not (caller := _caller(frame)):
             return
         elif not _is_readable(path):
             self._note_missing(path, frame)
         elif event == "open":
-            self._in_temporary.pop(path, None)  # a file that is read back was for scratch
+            self._in_temporary.discard(path)  # a file that is read back was for scratch
+            if arguments[2] & (os.O_WRONLY | os.O_RDWR):
+                self._note_writer(os.path.abspath(path))
         elif frame is caller or frame.f_code.co_name in LISTERS:
             self._note_pattern(path, "*", frame)
+
+    def _expect_writes(self) -> None:
+        if not self.discards:
+            self._next_scan = 0
+
+    def _note_writer(self, path: str) -> None:
+        if path.startswith(self.folder + "/"):
+            self._written.setdefault(path.removeprefix(self.folder + "/"), set()).add(self.call)
+            self._expect_writes()
 
     def _note_mode(self, path: str, flags: int) -> None:
         """Writing a header and then rows is a rewrite, unless the call has first looked whether the file exists."""
@@ -206,19 +266,21 @@ class Watcher:
                 self._modes[name] = APPENDED
 
     def _note_write(self, path: str, frame: types.FrameType) -> None:
+        self._note_writer(path)
         if not (caller := _caller(frame)) or _package(caller) == "tempfile":  # it gives open() the name of a folder
             return
         if not _is_readable(folder := os.path.dirname(path)) and not path.startswith(("/dev/", "/proc/")):
             self._note_missing(folder.removeprefix(self.folder + "/"), frame)
-        elif path.startswith(self._temporary) and not path.startswith(self.folder + "/"):
+        elif path.startswith(("/tmp/", "/dev/shm/")) and not path.startswith((self.folder + "/", self._temporary)):
             above = itertools.accumulate(path.split("/"), "{}/{}".format)
             if "/." not in path and self._scratch.isdisjoint(above) and len(self._in_temporary) < NOTES_MAX:
-                self._in_temporary[path] = _is_own(caller)
+                self._in_temporary.add(path)
 
     def _note_missing(self, path: str, frame: types.FrameType) -> None:
-        if path and len(self._missing) < NOTES_MAX and (caller := _caller(frame)):
+        if path and len(self._missing) < NOTES_MAX and not path.startswith(MACHINE) and (caller := _caller(frame)):
+            who = BY_PROGRAM if _is_own(caller) else FOR_PROGRAM if _was_given(path, caller) else BY_LIBRARY
             path = self._located(path)
-            self._missing[path] = self._missing.get(path) or _is_own(caller)
+            self._missing[path] = max(self._missing.get(path, who), who)
 
     def _note_pattern(self, folder: str, pattern: str, frame: types.FrameType) -> None:
         if len(self._patterns) < NOTES_MAX and (caller := _caller(frame)) and _is_own(caller):
@@ -237,6 +299,24 @@ def _caller(frame: types.FrameType) -> types.FrameType | None:
             return None
         frame = frame.f_back
     return None if _package(frame) in SEARCHERS else frame
+
+
+def _was_given(path: str, frame: types.FrameType) -> bool:
+    """Whether a library has the path from the program, as an argument or a constant, and not from its own settings."""
+    while frame.f_back and not _is_own(frame.f_back):
+        if _package(frame := frame.f_back) in SEARCHERS:
+            return False
+    code, path = frame.f_code, os.path.abspath(path)
+    if not frame.f_back or code.co_name == "which":  # that tries many folders
+        return False
+    values = [*map(frame.f_locals.get, code.co_varnames[:code.co_argcount + code.co_kwonlyargcount]),
+              *frame.f_back.f_code.co_consts, *frame.f_back.f_locals.values()]
+    return any(os.path.abspath(os.path.expanduser(value)) == path for value in values
+               if issubclass(type(value), (str, os.PathLike)) and os.fspath(value)[-1:] == path[-1:])
+
+
+def _has_file(path: str) -> bool:
+    return not os.path.isdir(path) or any(names for _, _, names in os.walk(path))
 
 
 def _package(frame: types.FrameType) -> str:

@@ -194,8 +194,11 @@ def test_group_whose_own_record_was_lost_reports_incomplete(fleet, ann, tmp_path
     assert ann("POST", f"/groups/{group}/close").json()["incomplete"]
     assert states(ann, group) == [(last, "cancelled"), (group, "incomplete")]
     assert list(unpacked(ann, group, tmp_path)) == [f"{group}.missing"]
-    with millrace.Client(fleet.gateways[0].url, "key-of-ann") as client, pytest.warns(RuntimeWarning, match="more"):
-        assert [job.id for job in millrace.Group(client, {"id": group}).as_completed()] == [last]
+    with millrace.Client(fleet.gateways[0].url, "key-of-ann") as client:
+        ended = millrace.Group(client, {"id": group}).as_completed()
+        assert next(ended).id == last
+        with pytest.raises(millrace.MillraceError, match="may have had more"):
+            next(ended)
 
 
 # ---- programs -------------------------------------------------------------------------------------------------------

@@ -23,6 +23,7 @@ import glob
 import importlib.util
 import itertools
 import json
+import locale
 import logging
 import math
 import multiprocessing
@@ -44,8 +45,10 @@ import threading
 import time
 import traceback
 import typing
+import unittest.mock
 import urllib.error
 import warnings
+import zipfile
 import zlib
 from dataclasses import MISSING
 from os import environ
@@ -59,6 +62,7 @@ from helpers import NOTHING, REGISTRY, UNSET
 
 SAME = {}  # cases with the same outcome in a pool and on the fleet, and no warning
 DIFFERENT = {}  # cases that differ on the fleet, each with a pattern for the warning or error
+REFUSED = "(?s)^DiffersFromLocal: .*"
 
 
 def same(case):
@@ -71,6 +75,10 @@ def differs(pattern):
         DIFFERENT[case.__name__] = case, pattern
         return case
     return register
+
+
+def refused(pattern):
+    return differs(REFUSED + pattern)
 
 
 def call(function, *args, **kwargs):
@@ -285,6 +293,10 @@ RATE = 1
 class Loan:
     def interest(self):
         return 100 * RATE
+
+
+class Mortgage(Loan):
+    pass
 
 
 def refuse_loan():
@@ -649,7 +661,7 @@ def a_module_that_is_saved_but_not_reloaded(pool):
     return before, after
 
 
-@differs(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
+@refused(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
 def a_module_that_is_edited_before_it_is_sent(pool):
     pathlib.Path("edited.py").write_text("def price():\n    return 1\n")
     edited = importlib.import_module("edited")
@@ -702,23 +714,30 @@ def the_recursion_limit(pool):
     return pool.submit(depth, 2000).result()
 
 
-os.environ.update(SCRIPT_UNIT="mile", SCRIPT_SECRET="hidden", COLUMNS="70")
+os.environ.update(SCRIPT_UNIT="mile", SCRIPT_SECRET="hidden", SCRIPT_MODE="production", SCRIPT_SCALE="1",
+                  SCRIPT_SIZE="2", COLUMNS="70", LC_TIME="POSIX")
 
 
-@differs("environment variable SCRIPT_UNIT.*variables=")
+@refused("environment variable SCRIPT_UNIT.*variables=")
 def an_environment_variable(pool):
     return pool.submit(lambda name: os.getenv(f"SCRIPT_{name}", "km"), "UNIT").result()
 
 
-@differs("^False .*environment variable SCRIPT_SECRET")
+@refused("environment variable SCRIPT_SECRET")
 def the_environment_in_a_global_variable_is_not_sent(pool):
     return pool.submit(lambda: "SCRIPT_SECRET" in environ).result()
+
+
+@refused("environment variable SCRIPT_MODE, which has another value")
+def an_environment_variable_with_a_default(pool):
+    return pool.submit(lambda: os.environ.setdefault("SCRIPT_MODE", "development")).result()
 
 
 @call
 def environment_variables_that_make_no_difference():
     argparse.ArgumentParser().format_usage()  # reads COLUMNS
-    return os.getenv("SCRIPT_UNSET"), os.environ.setdefault("SCRIPT_UNIT", "mile")
+    return (os.getenv("SCRIPT_UNSET"), os.environ.setdefault("SCRIPT_SCALE", "1"), int(os.getenv("SCRIPT_SIZE", 2)),
+            bool(dict(os.environ)), bool(os.environ["PATH"]), bool(os.path.expanduser("~")), bool(shutil.which("sh")))
 
 
 UNITS = """
@@ -740,14 +759,14 @@ UNIT, STEPS = Unit(), {"scale": lambda length: scale(length)[0]}
 """
 
 
-@differs(r"units.FACTOR, units.OPTIONS, units.UNIT, units.Unit.offset: .*initializer=")
+@refused(r"units.FACTOR, units.OPTIONS, units.UNIT, units.Unit.offset: .*initializer=")
 def variables_that_were_set_in_a_module(pool):
     with own_module("units", UNITS) as units:
         units.FACTOR, units.OPTIONS["digits"][0], units.UNIT.name, units.Unit.offset = 1000, 2, "km", 1
         return pool.submit(units.Unit().convert, 2).result()
 
 
-@differs(r"helpers.FACTOR: ")
+@refused(r"helpers.FACTOR: ")
 def a_variable_that_is_set_only_during_submit(pool):
     helpers.FACTOR = 2
     future = pool.submit(lambda: helpers.scale(1))
@@ -763,7 +782,7 @@ def mean():
 """
 
 
-@differs(r"incomes.TABLE: .*initializer=")
+@refused(r"incomes.TABLE: .*initializer=")
 def a_data_frame_that_was_filtered_in_a_module(pool):
     with own_module("incomes", INCOMES) as incomes:
         incomes.TABLE = incomes.TABLE[incomes.TABLE.income < 9999]
@@ -790,30 +809,19 @@ def far_time_zone():
 
 
 def day_of(stamp):
-    return datetime.date.fromtimestamp(stamp)
+    return datetime.date.fromtimestamp(stamp), subprocess.check_output("date +%z; echo $LC_TIME", shell=True)
 
 
-@differs("local time.*another time zone.*TZ")
-def local_time(pool):
+@same
+def local_time_and_locale(pool):
     with far_time_zone():
         return pool.submit(day_of, 1_700_000_000).result()
 
 
-@differs("local time.*another time zone.*TZ")
-def local_time_without_own_code(pool):
-    with far_time_zone():
-        return pool.submit(datetime.datetime.fromtimestamp, 1_700_000_000).result()
-
-
-def day_in_utc(stamp):
-    time.sleep(0)
-    return datetime.datetime.fromtimestamp(stamp, datetime.UTC).strftime("%F")
-
-
-@same
-def times_that_need_no_zone(pool):
-    with far_time_zone():
-        return pool.submit(day_in_utc, 1_700_000_000).result()
+@differs("^Error: the worker lacks the locale xx_YY.*LC_ALL")
+def a_locale_that_the_worker_lacks(pool):
+    with unittest.mock.patch.dict(os.environ, LANG="xx_YY"):
+        return pool.submit(lambda: locale.setlocale(locale.LC_ALL, "")).result()
 
 
 @same
@@ -971,7 +979,7 @@ def nan_in_global_containers():
 HEAD, NECK = (lambda large: (large[::250_000], large[::250_000][::-1]))(numpy.zeros(1_000_000))
 
 
-@differs("share memory.*separate copies")
+@refused("share memory.*separate copies")
 def small_views_of_a_large_array(pool):
     return pool.submit(lambda: HEAD + NECK).result()
 
@@ -1003,12 +1011,12 @@ def fill(table):
     table[0] = 1
 
 
-@differs("memmap.*copy.*lost")
+@refused("memmap.*copy.*lost")
 def a_view_of_a_writable_memmap(pool):
     return pool.submit(fill, numpy.asarray(numpy.memmap("table.bin", "f8", "w+", shape=4))[1:]).result()
 
 
-@differs("shared memory.*copy.*lost")
+@refused("shared memory.*copy.*lost")
 def an_array_in_shared_memory(pool):
     table = numpy.frombuffer(multiprocessing.RawArray("d", 4))
     return pool.submit(lambda: fill(table)).result()
@@ -1022,12 +1030,12 @@ def memmaps_that_are_not_written(pool):
 
 # ---- files and other state that stays on one side ------------------------------------------------
 
-@differs("files that calls write.*deleted")
+@refused("wrote out.txt.*lost.*collect=FOLDER.*collect=False")
 def a_file_that_the_function_writes(pool):
     return pool.submit(pathlib.Path("out.txt").write_text, "result").result()
 
 
-@differs("open file log.txt.*lost")
+@refused("open file log.txt.*lost")
 def an_open_file(pool):
     with open("log.txt", "w+") as file:
         return pool.submit(lambda: file.write("a")).result()
@@ -1069,30 +1077,42 @@ def count_files():
 SURVEY = ["survey"]
 SURVEY_PATH = pathlib.Path(__file__).absolute().with_name("survey")
 PARTS = ["survey/a.csv", "survey/b.csv"]
+UNSENT = REFUSED + "app.ini exists here.*files="
 FILE_CASES = {
     "by_main_file": (lambda: [*(pathlib.Path(__file__).parent / "survey").glob("*.csv")], SURVEY,
-                     "worker has it as survey. Use that relative path"),
-    "by_absolute_path": (lambda: glob.glob(f"{SURVEY_PATH}/*.csv"), PARTS, "worker has it as survey. Use"),
-    "appended": (append_to_a_sent_file, SURVEY, r"changed or removed sent files \(survey/a.csv\).*lost"),
-    "rewritten": (lambda: pathlib.Path("survey/a.csv").write_text("[b]"), SURVEY, r"\(survey/a.csv\).*lost"),
-    "removed": (lambda: os.remove("survey/b.csv"), SURVEY, r"\(survey/b.csv\).*lost"),
-    "database": (insert_a_row, SURVEY, r"\(survey/rows.db\).*lost"),
-    "new_in_a_folder": (lambda: pathlib.Path("survey/c.csv").touch(), SURVEY, "files that calls write.*deleted"),
-    "beside": (lambda: os.system("mkdir ../results; touch ../results/a"), SURVEY, "outside their working.*collect="),
-    "at_home": (lambda: (pathlib.Path.home() / "a.csv").touch(), SURVEY, "outside their working.*collect="),
-    "temporary": (lambda: pathlib.Path(tempfile.gettempdir(), "a").touch(), SURVEY, "outside their working"),
+                     REFUSED + "worker has it as survey. Use that relative path"),
+    "by_absolute_path": (lambda: glob.glob(f"{SURVEY_PATH}/*.csv"), PARTS, REFUSED + "worker has it as survey. Use"),
+    "appended": (append_to_a_sent_file, SURVEY, REFUSED + "changed or removed the sent files survey/a.csv.*lost"),
+    "rewritten": (lambda: pathlib.Path("survey/a.csv").write_text("[b]"), SURVEY, REFUSED + "survey/a.csv.*lost"),
+    "removed": (lambda: os.remove("survey/b.csv"), SURVEY, REFUSED + "survey/b.csv.*lost"),
+    "database": (insert_a_row, SURVEY, REFUSED + "survey/rows.db.*lost"),
+    "new_in_a_folder": (lambda: pathlib.Path("survey/c.csv").touch(), SURVEY, REFUSED + "wrote survey/c.csv.*lost"),
+    "beside": (lambda: os.system("mkdir ../results; touch ../results/a"), SURVEY, REFUSED + "results outside"),
+    "at_home": (lambda: (pathlib.Path.home() / "a.csv").touch(), SURVEY, REFUSED + "a.csv outside.*collect="),
     "into_an_unsent_folder": (lambda: open("survey/c.csv", "w"), [], "folder survey exists here.*makedirs"),
     "beside_a_module": (lambda: open(pathlib.Path(helpers.__file__).with_name("app.ini")), SURVEY,
                         "app.ini exists here.*files="),
-    "unsent_settings": (lambda: configparser.ConfigParser().read("app.ini"), SURVEY, "app.ini exists here.*files="),
-    "unsent_exists": (lambda: os.path.exists("app.ini"), SURVEY, "app.ini exists here.*files="),
-    "unsent_pattern": (lambda: glob.glob("*.ini"), SURVEY, "app.ini exists here.*files="),
-    "unsent_listed": (lambda: os.listdir("survey"), PARTS, "rows.db exists here.*files="),
-    "found_twice": (lambda: [*pathlib.Path().rglob("*.csv")], PARTS, "a.csv, which is a second name.*below survey"),
-    "walked_twice": (count_files, PARTS, "a.csv, which is a second name"),
+    "unsent_settings": (lambda: configparser.ConfigParser().read("app.ini"), SURVEY, UNSENT),
+    "unsent_exists": (lambda: os.path.exists("app.ini"), SURVEY, UNSENT),
+    "unsent_pattern": (lambda: glob.glob("*.ini"), SURVEY, UNSENT),
+    "unsent_for_a_library": (lambda: zipfile.is_zipfile("app.ini"), SURVEY, UNSENT),
+    "unsent_listed": (lambda: os.listdir("survey"), PARTS, REFUSED + "rows.db exists here.*files="),
+    "found_twice": (lambda: [*pathlib.Path().rglob("*.csv")], PARTS, REFUSED + "a.csv, which is a sec.*below survey"),
+    "walked_twice": (count_files, PARTS, REFUSED + "a.csv, which is a second name"),
 }
 DIFFERENT.update({f"files_{name}": (functools.partial(with_files, function=function, files=files), pattern)
                   for name, (function, files, pattern) in FILE_CASES.items()})
+
+
+@call
+def temporary_files_caches_and_empty_folders():
+    for folder in "empty", ".cache/tool":
+        if not os.path.isdir(folder):
+            os.makedirs(folder)
+    pathlib.Path(".cache/tool/index").touch()
+    with tempfile.NamedTemporaryFile(delete=False) as file:
+        if multiprocessing.parent_process():  # a worker removes its folder
+            os.remove(file.name)
 
 
 def read_sent_files():
@@ -1142,7 +1162,7 @@ def registrations_of_a_class():
     return isinstance(Registered(), numbers.Number), copy.copy(Registered()).value
 
 
-@differs("environment variable MILLRACE_URL")
+@refused("environment variable MILLRACE_URL")
 def an_environment_variable_in_a_path(pool):
     return pool.submit(lambda: os.path.expandvars("$MILLRACE_URL")).result()
 
@@ -1152,12 +1172,12 @@ def a_variable_in_a_string(pool):
     return pool.submit(lambda: eval("RATE")).result()
 
 
-@differs(r"uses globals\(\)")
+@refused(r"uses globals\(\)")
 def a_variable_from_globals(pool):
     return pool.submit(lambda: globals().get("RATE")).result()
 
 
-@differs(r"uses __subclasses__\(\)")
+@refused(r"uses __subclasses__\(\)")
 def subclasses_that_nothing_mentions(pool):
     return pool.submit(lambda: Loan.__subclasses__()).result()
 
