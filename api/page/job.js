@@ -100,6 +100,10 @@ function describeWorker(worker) {
     return slot === undefined ? worker : `${host(worker)}, process ${pid}, slot ${Number(slot) + 1}`;
 }
 
+const verified = (check) =>
+    check &&
+    (check.rounded ? "the numbers may be rounded" : check.method && "the product was verified with random vectors");
+
 const idLink = (id) => id && h("a", { class: "mono", href: `#/jobs/${id}`, title: id }, shortId(id));
 
 function facts(job) {
@@ -137,7 +141,7 @@ function facts(job) {
         ["Input", job.input_object && h("span", { class: "mono" }, job.input_object)],
         ["Output", job.output_object && h("span", { class: "mono" }, job.output_object)],
         ["Result", job.result && !job.written && `${bytes(job.result.size)}, ${job.result.content_type}`],
-        ["Checked", job.verified?.method && "the product was verified with random vectors"],
+        ["Checked", verified(job.verified)],
     ]);
 }
 

@@ -218,7 +218,12 @@ bool pieces_may_block(const struct pieces *p) { return p->blobs; }
 
 const struct result_face *pieces_face(const struct pieces *p) { return &p->face; }
 
-void pieces_set_side(struct pieces *p, uint64_t side) { p->face.side = side; }
+void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side)
+{
+    if (!*p->layout)
+        p->face.layout = verified;
+    p->face.side = side;
+}
 
 enum err pieces_fault(const struct pieces *p, struct fault *why)
 {

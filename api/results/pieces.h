@@ -40,8 +40,8 @@ bool pieces_may_block(const struct pieces *p);
 /* Borrowed; its size is 0 for a piece that is not there. */
 const struct result_face *pieces_face(const struct pieces *p);
 
-/* For the face: the side of a picture, or 0. */
-void pieces_set_side(struct pieces *p, uint64_t side);
+/* For the face. verified: from the record; borrowed. side: of a picture, or 0. */
+void pieces_set_wanted(struct pieces *p, const char *verified, uint64_t side);
 
 /* What became of the last blob that was opened: ERR_NO_BLOB, ERR_IO, ERR_BUCKET_DOWN (why), or ERR_OK. */
 enum err pieces_fault(const struct pieces *p, struct fault *why);

@@ -147,7 +147,8 @@ static enum err render_all(const struct rendering *form, void *stream, size_t gu
 /* Made at once, however it is asked for: it is small. */
 static void answer_inline(struct request *r, const struct wanted *w, const struct store_reply *reply)
 {
-    const struct result_face face = {(void *)reply, "", 1, data_size, read_data, (uint64_t)w->side};
+    const char              *verified = reply->record->verified;
+    const struct result_face face = {(void *)reply, verified, 1, data_size, read_data, (uint64_t)w->side};
     struct buf               body = {0};
     struct range             range;
     void                    *stream;
@@ -181,9 +182,9 @@ struct sending {
     uint64_t        size;
     uint64_t        from; /* of the form's bytes: where the answer begins */
     char            id[JOB_ID_BYTES];
-    char           *type;  /* owned */
-    char           *small; /* owned: all of a result that would fit into a record, or NULL */
-    struct fault    broken; /* why the answer broke off */
+    char           *type, *verified; /* owned */
+    char           *small;           /* owned: all of a result that would fit into a record, or NULL */
+    struct fault    broken;          /* why the answer broke off */
     uint64_t        sent;
 };
 
@@ -212,6 +213,7 @@ static void send_end(void *ctx)
         s->wanted.form->close(s->stream);
     pieces_free(s->pieces);
     free(s->type);
+    free(s->verified);
     free(s->small);
     free(s);
 }
@@ -275,7 +277,8 @@ static void on_overdue(void *ctx, const struct fault *why)
 
 static void on_opened(void *ctx, enum err e, const struct fault *why)
 {
-    struct sending *s = ctx;
+    struct sending     *s = ctx;
+    const struct record record = {.verified = s->verified};
 
     if (!s->request) {
         send_end(s);
@@ -287,7 +290,8 @@ static void on_opened(void *ctx, enum err e, const struct fault *why)
     } else if (e) {
         request_fail_why(s->request, why);
     } else if (s->small) {
-        answer_inline(s->request, &s->wanted, &(struct store_reply){.data = s->small, .data_len = (size_t)s->size});
+        answer_inline(s->request, &s->wanted,
+                      &(struct store_reply){.record = &record, .data = s->small, .data_len = (size_t)s->size});
     } else {
         answer_stream(s);
         return;
@@ -304,13 +308,14 @@ static void answer_pieces(struct request *r, const struct wanted *w, struct piec
     s->request = r;
     s->wanted = *w;
     s->wanted.type = s->type = xstrdup(w->type);
+    s->verified = xstrdup(record->verified);
     s->pieces = pieces;
     memcpy(s->id, record->id, sizeof s->id);
     if (w->form != &as_stored && *record->result_blob && record->result_bytes <= gw->settings.inline_max) {
         s->size = (uint64_t)record->result_bytes;
         s->small = xmalloc((size_t)s->size + 1);
     }
-    pieces_set_side(pieces, (uint64_t)w->side);
+    pieces_set_wanted(pieces, s->verified, (uint64_t)w->side);
     gw->submits++;
     blob_try(gw->blobs, open_sending, on_overdue, on_opened, s);
 }

@@ -132,6 +132,24 @@ static void add_block(struct tile *t, uint64_t rows, uint64_t depth, uint64_t co
         }
 }
 
+/* A product that was queued before 0.7.0 keeps the type float64, which its other tiles may have already. */
+static enum err store_floats(const struct tile *t, const struct region *region, uint64_t row, uint64_t rows,
+                             uint64_t col, uint64_t cols, double *c, struct fault *why)
+{
+    for (uint64_t i = 0; i < rows; i++)
+        for (uint64_t j = 0; j < cols; j++) {
+            double nearest = (double)t->sums[i][j];
+
+            if (t->wraps[i][j] || fabs(nearest) >= 0x1p127 || (wide)nearest != t->sums[i][j])
+                return fault_set(why, ERR_OVERFLOW,
+                                 "float64 would round the integer in row %llu, column %llu of C; the job was queued "
+                                 "before 0.7.0, so submit it again to get int64",
+                                 (ull)region->row + row + i, (ull)region->col + col + j);
+            c[(row + i) * region->cols + col + j] = nearest;
+        }
+    return ERR_OK;
+}
+
 /* Stores a tile whose first number is row, col of the region. */
 static enum err store(const struct tile *t, const struct region *region, uint64_t row, uint64_t rows, uint64_t col,
                       uint64_t cols, enum dtype dtype, void *c, struct fault *why)
@@ -173,7 +191,8 @@ enum err integer_multiply(const struct view *a, const struct view *b, const stru
                 pack(b, at, depth, col, cols, t->b[0], WIDTH);
                 add_block(t, rows, depth, cols);
             }
-            e = store(t, region, row, rows, col, cols, dtype, c, why);
+            e = dtype == DTYPE_F8 ? store_floats(t, region, row, rows, col, cols, c, why)
+                                  : store(t, region, row, rows, col, cols, dtype, c, why);
             atomic_store_explicit(progress,
                                   ((double)row * (double)region->cols + (double)rows * (double)col) /
                                       ((double)region->rows * (double)region->cols),

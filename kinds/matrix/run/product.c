@@ -81,7 +81,7 @@ static void choose_way(struct work *w)
 
     w->is_whole = dtype_is_integer(c);
     w->factor = w->is_whole ? DTYPE_F8 : c;
-    if (w->is_whole) {
+    if (w->is_whole || (w->product->operands[0].is_whole && w->product->operands[1].is_whole)) {
         struct view a = whole_view(w, 0), b = whole_view(w, 1);
 
         w->is_wide = !integer_fits_floats(&a, &b);
@@ -143,7 +143,7 @@ static void take_block(struct work *w, uint64_t at, uint64_t block)
 
     for (int i = 0; i < 2 && !w->is_wide; i++)
         factor[i] = factor_view(w, i, at, block);
-    if (w->is_whole) {
+    if (w->is_whole || w->is_wide) {
         struct region part[2] = {part_of(w, 0, at, block), part_of(w, 1, at, block)};
         struct view   a = source_view(&w->source[0], &part[0]), b = source_view(&w->source[1], &part[1]);
 

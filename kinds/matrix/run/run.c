@@ -71,12 +71,15 @@ static enum err compute(struct product *p, struct task *task)
 
     if (!p->region.rows || !p->region.cols)
         return fault_set(&task->why, ERR_PARAM, "the product has no such tile");
+    if (p->operands[0].is_rounded || p->operands[1].is_rounded)
+        return fault_set(&task->why, ERR_OVERFLOW,
+                         "the job was queued before 0.7.0 with integers that float64 may round; submit it again");
     if (bytes > task->output_max)
         return fault_set(&task->why, ERR_INTERNAL, "no room for the product of %llu bytes", (unsigned long long)bytes);
     return is_tiny(p, task) ? compute_tiny(p, task) : product_compute(p, task);
 }
 
-/* Whoever sent text has not chosen a type, and needs to know how to choose another. */
+/* Text has no declared type, so the error explains how to get another. */
 static void advise_floats(struct fault *why)
 {
     const struct fault cause = *why;

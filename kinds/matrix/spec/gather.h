@@ -91,7 +91,7 @@ uint64_t gather_side_max(const struct gather *g);
 void gather_each_blob(const struct gather *g, void (*fn)(void *ctx, const char *name, size_t len), void *ctx);
 
 /* Both operands are given and closed: looks into the blobs that were named, sets the sides in args (those that are
- * there must agree: ERR_PARAM), and hands out body and refs. */
+ * there must agree: ERR_PARAM), and moves body and refs to out. */
 enum err gather_finish(struct gather *g, struct args *args, struct taken *out, struct fault *why) MUST_CHECK;
 
 #endif

@@ -13,6 +13,9 @@
  * the cell (row, col) of an operand with so many cols is x = Philox4x32-10(key = seed, counter = row * cols + col),
  * u = x[0] | x[1] << 32, (u >> 11) * 2^-53 (key words: low, high half of seed; counter words: low, high half, 0, 0).
  * J. Salmon et al., "Parallel random numbers: as easy as 1, 2, 3", 2011.
+ *
+ * Jobs that were queued before 0.7.0 may have two other marks. "whole":true, in both operands: they hold integers below
+ * 2^63 whose sums of products may exceed 2^53. "rounded":true: the operand may differ from the integers that were sent.
  */
 #ifndef MILLRACE_MATRIX_H
 #define MILLRACE_MATRIX_H
@@ -66,6 +69,7 @@ struct operand {
     uint64_t        offset; /* BODY, BLOB: bytes in front of the first number */
     uint64_t        seed;   /* RANDOM */
     bool            is_integer; /* float64 that hold integers, and count as int64 */
+    bool            is_whole, is_rounded; /* only read, never written */
 };
 
 /* The type of their product. */

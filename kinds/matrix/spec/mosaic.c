@@ -124,13 +124,13 @@ enum err mosaic_open(const struct result_face *face, const char *rows, const cha
                      struct fault *why)
 {
     struct mosaic p = {.face = face};
-    enum err      e = *face->layout ? read_layout(&p, why) : read_single(&p, why);
+    enum err      e = face->piece_count > 1 ? read_layout(&p, why) : read_single(&p, why);
 
     if (!e)
         e = read_window(&p.layout, "rows", rows, p.layout.rows, &p.window.row, &p.window.rows, why);
     if (!e)
         e = read_window(&p.layout, "cols", cols, p.layout.cols, &p.window.col, &p.window.cols, why);
-    if (!e && *face->layout)
+    if (!e && face->piece_count > 1)
         e = check_pieces(&p, why);
     if (e)
         return e;

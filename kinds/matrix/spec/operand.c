@@ -73,6 +73,8 @@ static bool read_operand(const json_t *doc, int blob_count, struct operand *o)
     o->dtype = type ? dtype_from_name(type) : DTYPE_F8;
     o->is_fortran = order && !strcmp(order, "F");
     o->is_integer = o->dtype == DTYPE_F8 && json_is_true(json_object_get(doc, "integer"));
+    o->is_whole = o->dtype == DTYPE_F8 && o->at != OPERAND_RANDOM && json_is_true(json_object_get(doc, "whole"));
+    o->is_rounded = json_is_true(json_object_get(doc, "rounded"));
     if (o->at == OPERAND_RANDOM && (o->dtype != DTYPE_F8 || o->is_fortran || o->is_integer))
         return false; /* they are made as float64, row by row */
     return o->dtype < DTYPE_COUNT && (!order || o->is_fortran || !strcmp(order, "C")) &&

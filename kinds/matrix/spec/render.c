@@ -33,6 +33,7 @@ struct notation {
 };
 
 static const struct notation json = {"JSON", "{\"C\":[", '[', ',', ']', ',', "]}"};
+static const struct notation json_rounded = {"JSON", "{\"C\":[", '[', ',', ']', ',', "],\"rounded\":true}"};
 static const struct notation csv = {"CSV", "", 0, ',', '\n', 0, ""};
 static const struct notation tsv = {"TSV", "", 0, '\t', '\n', 0, ""};
 
@@ -244,10 +245,13 @@ static enum err open_text(const struct result_face *face, const char *rows, cons
     return ERR_OK;
 }
 
+/* Releases before 0.7.0 rounded integers, and marked that in the record. */
 static enum err open_json(const struct result_face *face, const char *rows, const char *cols, void **stream,
                           uint64_t *size, struct fault *why)
 {
-    return open_text(face, rows, cols, &json, stream, size, why);
+    bool is_rounded = strstr(face->layout, "\"rounded\":true");
+
+    return open_text(face, rows, cols, is_rounded ? &json_rounded : &json, stream, size, why);
 }
 
 static enum err open_csv(const struct result_face *face, const char *rows, const char *cols, void **stream,
@@ -318,7 +322,10 @@ static int64_t read_numbers(void *stream, uint64_t offset, char *out, size_t len
 
 static const struct schema product_schema[] = {
     {"Product", "The product of two matrices, or a window of it.",
-     (const struct schema_field[]){{"C", "number[][]", "A list of rows."}, {0}}},
+     (const struct schema_field[]){
+         {"C", "number[][]", "A list of rows."},
+         {"rounded?", "flag", "Only from releases before 0.7.0: some whole numbers may not be exact."},
+         {0}}},
     {0},
 };
 

@@ -448,6 +448,14 @@ def test_a_result_runs_no_script(fleet, browser, commands, kind, text):
     assert len(browser.console) == 1 and "sandbox" in browser.console.pop()  # the browser logs the blocked script
 
 
+def test_product_that_an_earlier_release_has_rounded_says_so(fleet, browser, home):
+    job = fleet.submit_matrix([[1]], [[1]])
+    check = fleet.wait_end(job)["verified"] | {"rounded": True}
+    fleet.servers.store().hset(f"job:{job}", "verified", json.dumps(check, separators=(",", ":")))
+    browser.open(f"{home}/#/jobs/{job}")
+    browser.sees("the numbers may be rounded")
+
+
 def test_product_is_shown_without_made_up_digits(fleet, browser, home):
     job = fleet.submit_matrix([[1]], [[1234506789, 1234567.5, 5.0000001, 0.25, 2.0**60]])
     browser.open(f"{home}/#/jobs/{job}")

@@ -29,7 +29,8 @@ RARE = {"Verified.unchecked", "Ready.unconfirmed", "Ready.warnings", "Job.next_a
         "AuditException.kind", "AuditException.suspected", "Why.until", "Why.tiles", "JobResult.output",
         "Job.process", "Ready.refusal", "Job.warning", "JobResult.warning",
         "Job.oom_kill", "JobResult.oom_kill", "Job.overcommitted", "JobResult.overcommitted", "Overcommitted.used",
-        "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted", "Why.broker"}
+        "Overcommitted.worker_memory", "AuditException.pool", "Group.evicted", "Why.broker",
+        "Product.rounded", "Verified.rounded"}
 # These need an S3 server, and have a test of their own.
 OBJECT_PATHS = ("/objects", "/jobs/{id}/objects", "/blobs/{id}/urls")
 OBJECT_FIELDS = re.compile(r"(Written|Blob(Step|Url)|Object(Page|Entry|Operand))\."
