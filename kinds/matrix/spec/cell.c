@@ -187,8 +187,7 @@ enum cell cell_read(const char *p, const char *end, struct dialect *d, char scra
         return CELL_BEYOND;
     if (mark) {
         d->decimal = *mark;
-        /* Between semicolons it is the point that may separate thousands, and elsewhere the comma. */
-        d->is_decimal_sure |= (*mark == ',') == (d->separator == ';') || !may_be_group(p, mark, end);
+        d->is_decimal_sure |= !may_be_group(p, mark, end);
     }
     *text_end = stop;
     return CELL_NUMBER;

@@ -1,13 +1,18 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* preamble.c - the first line that consists of numbers decides the separator: the one that yields the most numbers. */
+/* preamble.c - the first line that consists of numbers decides the separator: the one that yields the most numbers.
+ *
+ * The lines above it can be split only then, all in one turn of the gateway's loop. So they are split once, and all
+ * checks share the result. */
 #include "kinds/matrix/spec/preamble.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "kinds/matrix/spec/lookalike.h"
 #include "kinds/matrix/spec/notation.h"
 
-#define SHOWN 40 /* bytes of a field that an error message quotes */
+#define SHOWN 40    /* bytes of a field that an error message quotes */
+#define GLANCE 1024 /* bytes at the start of a line */
 
 typedef unsigned long long ull;
 
@@ -52,6 +57,8 @@ static void count_field(struct line *l, enum cell cell, const char *p, const cha
     l->bad_to = end;
 }
 
+static bool starts_no_number(char c) { return c > '9' && c <= '~'; }
+
 /* is_complete: the line is not truncated, so its last field counts. */
 static struct line read_line(const char *p, const char *end, char separator, bool is_complete)
 {
@@ -66,7 +73,10 @@ static struct line read_line(const char *p, const char *end, char separator, boo
 
         if (stop == end && !is_complete)
             break;
-        cell = stop - p > CELL_MAX ? CELL_WORD : cell_read(p, stop, &d, space, &text_end, &value);
+        if (stop - p > CELL_MAX || (l.has_name && l.has_other_text && p < stop && starts_no_number(*p)))
+            cell = CELL_WORD; /* beside a name, it no longer matters whether it marks a missing value */
+        else
+            cell = p == stop ? CELL_EMPTY : cell_read(p, stop, &d, space, &text_end, &value);
         if (separator != ' ' || cell != CELL_EMPTY)
             count_field(&l, cell, p, stop);
         p = stop;
@@ -104,6 +114,17 @@ static bool is_row(const struct line *l) { return l->numbers && (!l->bad || l->b
 
 /* ---- detecting the separator ---- */
 
+/* A long line of names shows at its start that it is no row of numbers. */
+static bool starts_with_text(const struct preamble *p, const char *start, const char *end, char separator)
+{
+    struct line l;
+
+    if (end - start <= GLANCE)
+        return false;
+    l = read_after(p->labels, start, start + GLANCE, separator, false);
+    return l.bad && l.bad <= l.width;
+}
+
 /* Chooses the separator from the last line; none if it has one field. Returns false if it is not a row of numbers. */
 static bool find_separator(struct preamble *p, const char *end, bool is_complete)
 {
@@ -113,11 +134,15 @@ static bool find_separator(struct preamble *p, const char *end, bool is_complete
     if (p->row <= p->header || begins_comment(start, end) || !has_digit(start, end))
         return false;
     for (const char *s = separators; *s; s++) {
-        struct line l = read_after(p->labels, start, end, *s, is_complete);
+        struct line l = {0};
 
+        if (!starts_with_text(p, start, end, *s))
+            l = read_after(p->labels, start, end, *s, is_complete);
         if (!is_row(&l) || l.numbers <= max_numbers)
             continue;
         max_numbers = l.numbers;
+        p->fields = l.fields;
+        p->width = l.width;
         p->dialect.separator = p->labels + l.fields == 1 ? '\n' : *s;
     }
     return max_numbers;
@@ -189,11 +214,17 @@ enum err cell_refuse(enum cell cell, const char *p, const char *end, uint64_t ro
                      (int)(end - p < SHOWN ? end - p : SHOWN), p, reasons[cell]);
 }
 
-/* An iterator over the lines above the numbers. */
+/* One of the lines above the numbers, and an iterator over them. */
 struct above {
     size_t      at;
     uint64_t    row;
     const char *start, *end;
+    struct line whole, rest; /* with and without the labels; only in a struct lines */
+};
+
+struct lines {
+    struct above *at; /* owned */
+    size_t        count;
 };
 
 static bool next_line(const struct preamble *p, size_t limit, struct above *a)
@@ -218,15 +249,26 @@ static bool next_line(const struct preamble *p, size_t limit, struct above *a)
 
 static bool is_comment(const struct above *a) { return begins_comment(a->start, a->end); }
 
-/* l: the line without its labels. width: of the first row of numbers. */
-static enum err check_line(const struct preamble *p, const struct above *a, const struct line *l, uint64_t width,
-                           struct fault *why)
+static struct lines read_lines(const struct preamble *p)
 {
-    bool has_only_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
+    struct lines lines = {xcalloc(p->row, sizeof *lines.at), 0};
+
+    for (struct above a = {0}; next_line(p, p->line, &a);) {
+        a.whole = read_line(a.start, a.end, p->dialect.separator, true);
+        a.rest = p->labels ? read_after(p->labels, a.start, a.end, p->dialect.separator, true) : a.whole;
+        lines.at[lines.count++] = a;
+    }
+    return lines;
+}
+
+static enum err check_line(const struct preamble *p, const struct above *a, struct fault *why)
+{
+    const struct line *l = &a->rest;
+    bool               has_only_words = l->words && !l->numbers, has_gap = l->words + l->numbers < l->width;
     bool is_title = l->begins_with_name || (l->bad == 1 && l->bad_cell == CELL_WORD && (l->has_name || !has_gap) &&
                                             lookalike_is_title(a->start, a->end));
 
-    if (!l->width || (is_title && l->width != width) || (has_only_words && l->has_name) || is_comment(a))
+    if (!l->width || (is_title && l->width != p->width) || (has_only_words && l->has_name) || is_comment(a))
         return ERR_OK;
     cell_refuse(l->bad_cell, l->bad_from, l->bad_to, a->row, p->labels + l->bad, why);
     return margin_advise(&p->margins->header, p->operand, a->row, why);
@@ -243,15 +285,14 @@ static const char *line_end(const struct preamble *p)
 }
 
 /* Compares the first row of numbers with the line above it, which may reveal a gap or a decimal comma. */
-static enum err check_names(const struct preamble *p, const struct line *names, const struct line *numbers,
-                            struct fault *why)
+static enum err check_names(const struct preamble *p, const struct line *names, struct fault *why)
 {
     const char *start = p->text.data + p->line, *end = line_end(p);
     struct line as_one;
 
-    if (names->width > numbers->width && numbers->fields >= names->width)
-        return cell_refuse(CELL_EMPTY, "", "", p->row, p->labels + numbers->width + 1, why);
-    if (names->width != 1 || numbers->width != 2 || p->labels || p->dialect.separator != ',')
+    if (names->width > p->width && p->fields >= names->width)
+        return cell_refuse(CELL_EMPTY, "", "", p->row, p->labels + p->width + 1, why);
+    if (names->width != 1 || p->width != 2 || p->labels || p->dialect.separator != ',')
         return ERR_OK;
     as_one = read_line(start, end, ';', true);
     if (!is_row(&as_one))
@@ -291,12 +332,10 @@ static enum err refuse_all(const struct preamble *p, struct fault *why)
 }
 
 /* If header= has skipped only a title, the names that it was meant for would be read as data. */
-static enum err check_header(const struct preamble *p, uint64_t width, struct fault *why)
+static enum err check_header(const struct preamble *p, const struct lines *lines, struct fault *why)
 {
-    struct above a = {0};
-
-    while (next_line(p, p->line, &a))
-        if (read_line(a.start, a.end, p->dialect.separator, true).width >= width)
+    for (size_t i = 0; i < lines->count; i++)
+        if (lines->at[i].whole.width >= p->width)
             return ERR_OK;
     return fault_set(why, ERR_BODY,
                      "header is %llu, but no row above row %llu has a name for each column; count titles and blank "
@@ -304,42 +343,28 @@ static enum err check_header(const struct preamble *p, uint64_t width, struct fa
                      (ull)p->header, (ull)p->row);
 }
 
-enum err preamble_check(const struct preamble *p, bool is_found, struct fault *why)
+static enum err check_lines(const struct preamble *p, const struct lines *lines, struct fault *why)
 {
-    struct above a = {0};
-    struct line  numbers, above = {0};
-    char         separator = p->dialect.separator;
-    enum err     e = ERR_OK;
+    enum err e = ERR_OK;
 
-    if (!is_found)
-        return refuse_all(p, why);
-    numbers = read_after(p->labels, p->text.data + p->line, line_end(p), separator, true);
-    while (!e && next_line(p, p->line, &a)) {
-        above = read_after(p->labels, a.start, a.end, separator, true);
-        if (a.row > p->header)
-            e = check_line(p, &a, &above, numbers.width, why);
-    }
+    for (size_t i = p->header; i < lines->count && !e; i++)
+        e = check_line(p, &lines->at[i], why);
     if (!e && p->header)
-        e = check_header(p, numbers.width, why);
-    return e ? e : check_names(p, &above, &numbers, why);
-}
-
-bool preamble_lacks_name(const struct preamble *p)
-{
-    const char  *first = p->text.data + p->line;
-    struct above a = {0};
-    struct line  names;
-
-    while (next_line(p, p->line, &a))
-        ;
-    if (!a.row || is_comment(&a))
-        return false;
-    names = read_line(a.start, a.end, p->dialect.separator, true);
-    return !names.numbers && (names.width > 1 || (names.width && *first == '"')) && /* one word may be a title */
-           names.width + 1 == read_line(first, line_end(p), p->dialect.separator, true).width;
+        e = check_header(p, lines, why);
+    return e || !lines->count ? e : check_names(p, &lines->at[lines->count - 1].rest, why);
 }
 
 /* ---- evidence of names and of missing rows ---- */
+
+/* a: the line directly above the numbers. */
+static bool lacks_name(const struct preamble *p, const struct above *a)
+{
+    const struct line *names = &a->whole;
+    const bool         is_quoted = p->text.data[p->line] == '"';
+
+    return !is_comment(a) && !names->numbers && names->width + 1 == p->labels + p->width &&
+           (names->width > 1 || (names->width && is_quoted)); /* one word may be a title */
+}
 
 /* Judges a line that has one field less than `row`, the first row of numbers. */
 static enum names judge_short_names(const struct above *a, const struct line *l, const struct above *row,
@@ -359,7 +384,7 @@ static enum names judge_short_names(const struct above *a, const struct line *l,
 static enum names judge_names(const struct above *a, const struct above *row, uint64_t cols, char separator)
 {
     const char *start = a->start + (is_comment(a) ? 2 : 0);
-    struct line l = read_line(start, a->end, separator, true);
+    struct line l = is_comment(a) ? read_line(start, a->end, separator, true) : a->whole;
 
     if (l.numbers && is_comment(a))
         return NAMES_NONE;
@@ -372,49 +397,58 @@ static enum names judge_names(const struct above *a, const struct above *row, ui
     return lookalike_is_index_name(start, cell_end(start, a->end, separator)) ? NAMES_OF_INDEX : NAMES_ALL;
 }
 
-/* whole, cols: with the labels. is_named: the line is below the name of the only column, where R and spreadsheets write
- * a blank line for a missing value. */
-static bool is_missing_row(const struct preamble *p, const struct above *a, const struct line *whole, uint64_t cols,
-                           bool is_named)
+/* cols: with the labels. is_named: the line is below the name of the only column, where R and spreadsheets write a
+ * blank line for a missing value. */
+static bool is_missing_row(const struct preamble *p, const struct above *a, uint64_t cols, bool is_named)
 {
-    const char        separator = p->dialect.separator;
-    size_t            len = (size_t)(a->end - a->start);
-    struct line       l = p->labels ? read_after(p->labels, a->start, a->end, separator, true) : *whole;
-    struct empty_line empty = {p->labels + l.fields, separator == ' ' ? len : 0, memchr(a->start, '"', len)};
+    const struct line *l = &a->rest;
+    size_t             len = (size_t)(a->end - a->start);
+    struct empty_line  empty = {p->labels + l->fields, p->dialect.separator == ' ' ? len : 0,
+                                memchr(a->start, '"', len)};
 
-    if (l.width)
-        return p->labels + l.markers == cols;
-    if (p->labels && !l.fields) /* a title, or a blank line */
+    if (l->width)
+        return p->labels + l->markers == cols;
+    if (p->labels && !l->fields) /* a title, or a blank line */
         return false;
     return empty_line_is_row(&empty, cols) || is_named;
 }
 
-enum names preamble_describe(const struct preamble *p, uint64_t *missing_row)
+static struct evidence find_evidence(const struct preamble *p, const struct lines *lines)
 {
     const struct above row = {.start = p->text.data + p->line, .end = line_end(p)};
-    const char         separator = p->dialect.separator;
-    const uint64_t     cols = read_line(row.start, row.end, separator, true).width;
-    struct above       a = {0};
-    enum names         names = NAMES_NONE;
+    const uint64_t     cols = p->labels + p->width;
+    struct evidence    e = {.lacks_name = lines->count && lacks_name(p, &lines->at[lines->count - 1])};
     bool               has_title = false, is_below_name = false;
 
-    *missing_row = 0;
-    while (next_line(p, p->line, &a)) {
-        const struct line l = read_line(a.start, a.end, separator, true);
+    for (const struct above *a = lines->at; a < lines->at + lines->count; a++) {
+        if (a->row > p->header && is_missing_row(p, a, cols, is_below_name)) {
+            e.missing_row = e.missing_row ? e.missing_row : a->row;
+        } else if (a->whole.width) {
+            enum names found = judge_names(a, &row, cols, p->dialect.separator);
 
-        if (a.row > p->header && is_missing_row(p, &a, &l, cols, is_below_name)) {
-            *missing_row = *missing_row ? *missing_row : a.row;
-        } else if (l.width) {
-            enum names found = judge_names(&a, &row, cols, separator);
-
-            if (found != NAMES_NONE && (found != NAMES_OR_TITLE || names == NAMES_NONE)) /* names win over a title */
-                names = found;
-            is_below_name = cols == 1 && !is_comment(&a) && !lookalike_is_phrase(a.start, a.end);
-            has_title = !is_comment(&a) && l.width < cols;
-            *missing_row = 0; /* empty rows above text are layout */
+            if (found != NAMES_NONE && (found != NAMES_OR_TITLE || e.names == NAMES_NONE)) /* names win over a title */
+                e.names = found;
+            is_below_name = cols == 1 && !is_comment(a) && !lookalike_is_phrase(a->start, a->end);
+            has_title = !is_comment(a) && a->whole.width < cols;
+            e.missing_row = 0; /* empty rows above text are layout */
         }
     }
-    if (has_title && names == NAMES_NONE && !p->labels) /* and so are those that set a title apart */
-        *missing_row = 0;
-    return names;
+    if (has_title && e.names == NAMES_NONE && !p->labels) /* and so are those that set a title apart */
+        e.missing_row = 0;
+    return e;
+}
+
+enum err preamble_check(const struct preamble *p, bool is_found, struct evidence *out, struct fault *why)
+{
+    struct lines lines;
+    enum err     e;
+
+    if (!is_found)
+        return refuse_all(p, why);
+    lines = read_lines(p);
+    e = check_lines(p, &lines, why);
+    if (!e)
+        *out = find_evidence(p, &lines);
+    free(lines.at);
+    return e;
 }

@@ -29,8 +29,9 @@ struct preamble {
     size_t         line;    /* offset of the last line in text */
     size_t         scanned; /* bytes of text already scanned */
     bool           is_in_quotes;
-    uint64_t       row;     /* of the last line, counted from 1 */
-    struct dialect dialect; /* set once the numbers are found; they start at `line` */
+    uint64_t       row;           /* of the last line, counted from 1 */
+    struct dialect dialect;       /* set once the numbers are found; they start at `line` */
+    uint64_t       fields, width; /* likewise, of their first row without its labels: all, and up to the last number */
 };
 
 /* Consumes text up to the end of the first row of numbers, and then sets *is_found. Returns the bytes consumed, which
@@ -43,15 +44,15 @@ bool preamble_is_full(const struct preamble *p);
 /* Call at the end of the text or when the preamble is full. Returns true if the last line starts the numbers. */
 bool preamble_end(struct preamble *p);
 
+/* What the lines above the numbers suggest. */
+struct evidence {
+    enum names names;
+    bool       lacks_name;  /* the last line seems to name all columns but the first */
+    uint64_t   missing_row; /* the first line that may be a row of missing values, or 0 */
+};
+
 /* Checks the lines above the numbers. If no numbers were found, explains why. ERR_BODY. */
-enum err preamble_check(const struct preamble *p, bool is_found, struct fault *why) MUST_CHECK;
-
-/* True if the line above the numbers seems to name all columns but the first. Call after preamble_check. */
-bool preamble_lacks_name(const struct preamble *p);
-
-/* Returns what the lines above the numbers say about the columns. *missing_row: the first of them that may be a row of
- * missing values, or 0. Call after preamble_check. */
-enum names preamble_describe(const struct preamble *p, uint64_t *missing_row);
+enum err preamble_check(const struct preamble *p, bool is_found, struct evidence *out, struct fault *why) MUST_CHECK;
 
 /* What a line has if it has no numbers. */
 struct empty_line {

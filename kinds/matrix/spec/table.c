@@ -2,6 +2,7 @@
 /* table.c - streaming parser for the rows of a table. */
 #include "kinds/matrix/spec/table.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "kinds/matrix/spec/notation.h"
@@ -119,11 +120,35 @@ static enum err check_names(const struct table *t, struct fault *why)
     return ERR_OK;
 }
 
+/* True for a column such as 900, 1.250. A program that writes decimals gives 900.000 and 1.250, or 900 and 1.25. */
+static bool has_points_from_1000(const struct sample *s)
+{
+    for (int col = 0; col < s->cols; col++) {
+        double max_plain = 0;
+        bool   has_final_zero = false;
+
+        for (int row = 0; row < s->rows; row++) {
+            const struct sampled *cell = &s->cells[row][col];
+
+            if (cell->places)
+                has_final_zero |= fmod(round(cell->value * 1000), 10) == 0;
+            else
+                max_plain = fmax(max_plain, fabs(cell->value));
+        }
+        if (has_final_zero && max_plain >= 10 && max_plain < 1000) /* people type 0 and 1 without their decimals */
+            return true;
+    }
+    return false;
+}
+
 static enum err check_marks(const struct table *t, struct fault *why)
 {
     const bool is_comma = t->dialect.decimal == ',';
 
     if (!t->dialect.decimal || t->dialect.is_decimal_sure)
+        return ERR_OK;
+    /* The usual decimal mark is the comma between semicolons, and the point elsewhere. */
+    if (is_comma == (t->dialect.separator == ';') && (is_comma || !has_points_from_1000(&t->sample)))
         return ERR_OK;
     return fault_set(why, ERR_BODY,
                      "every %s has three digits after it, so it may be read in two ways; write numbers without "
@@ -285,16 +310,16 @@ static enum err read_numbers(struct table *t, const char *p, const char *end, st
 static enum err begin_numbers(struct table *t, bool is_found, struct fault *why)
 {
     struct preamble *p = &t->preamble;
-    uint64_t         missing_row;
-    enum err         e = preamble_check(p, is_found, why);
+    struct evidence  evidence = {0};
+    enum err         e = preamble_check(p, is_found, &evidence, why);
 
     if (e)
         return e;
     t->has_begun = true;
-    t->may_number_rows = preamble_lacks_name(p);
-    t->names = preamble_describe(p, &missing_row);
-    if (missing_row)
-        return refuse_missing_row(missing_row, why);
+    t->may_number_rows = evidence.lacks_name;
+    t->names = evidence.names;
+    if (evidence.missing_row)
+        return refuse_missing_row(evidence.missing_row, why);
     t->dialect = p->dialect;
     t->line = p->row;
     e = read_numbers(t, p->text.data + p->line, p->text.data + p->text.len, why);

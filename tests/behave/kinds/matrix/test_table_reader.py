@@ -85,6 +85,8 @@ def test_every_format_gives_the_same_numbers(probe, content):
     ('x,y\n"1,234",5.5\n', "row 2, column 1: '1,234' may be read in two ways; write numbers without separators of "
      "thousands" + LABELS),
     ('0,5;1.5\n', "row 1, column 2: '1.5' has another decimal mark than the numbers before it"),
+    ("x\ty\tz\n900\t1\t2\n1.250\t3\t4\n", "every point has three digits after it, so it may be read in two ways; write "
+     "numbers without separators of thousands, or add a 0 to one decimal"),
     ("1,2,1e999\n", "row 1, column 3: '1e999' lies beyond the range of float64"),
     ('1,2\n3,"4\n5,6\n', "row 2, column 2: '\"4\n5,6\n' is not a number"),
     ("1,2\n3," + "5" * 5000, "row 2, column 2: '" + "5" * 40 + "' is not a number"),
@@ -116,6 +118,9 @@ def test_invalid_field_is_rejected_with_its_row_and_column(probe, content, detai
     ("1,500;2,250\n", [[1.5, 2.25]]),
     ("1.250;2.5\n", [[1.25, 2.5]]),
     ("1.250,2.500\n", [[1.25, 2.5]]),
+    ("900,1.250\n40,2.500\n", [[900, 1.25], [40, 2.5]]),
+    ("0,1.250\n1.250,0\n", [[0, 1.25], [1.25, 0]]),
+    ("900\n1.125\n", [[900], [1.125]]),
     ("\u22121,5;2e\u22121\n", [[-1.5, 0.2]]),
     ("7", [[7]]),
 ])
@@ -252,6 +257,14 @@ def test_rows_may_be_longer_than_the_format_detection_window(probe):
 def test_unsupported_format_is_named_with_a_conversion_command(probe, start, name, command):
     _, detail = read(probe, start)
     assert detail.startswith(f"part A: this is {name}") and command in detail
+
+
+def test_long_lines_of_names_are_told_from_numbers(probe):
+    names, row = ",".join(f"V{i}" for i in range(3000)) + "\n", "0.5," * 2999 + "1.5\n"
+    operand_b = ("B", b'{"random":{"rows":3000,"cols":1,"seed":1}}')
+    accepted, detail = probe.ask(FORM, [("A", (names + row).encode()), operand_b], 1 << 20)
+    assert accepted and accepted.operands()[0].tolist() == [[0.5] * 2999 + [1.5]], detail
+    assert "row 2, column 3000: 'x' is not a number" in read(probe, names + row.replace("1.5", "x") + row)[1]
 
 
 def test_size_limits_apply_to_tables(probe):
