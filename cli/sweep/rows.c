@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* rows.c - refuses a table with cells that a program would misread, or with a row that is no run. */
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -56,18 +57,48 @@ static bool is_listed(const char *cell, const char *list)
 
 /* ---- rows that are no runs ---- */
 
-/* Other words above numbers are values, such as None, auto and 1/3. So is a dash, unless the row has no name either. */
+/* One unit without an exponent. The case of a single letter counts, because n and k are more often variables. */
+static bool is_simple_unit(const char *name)
+{
+    if (strlen(name) == 1)
+        return strchr("%$mshdgtlLKCNJWV", *name);
+    return is_listed(name, "|nm|µm|um|mm|cm|km|m2|m3|ft|ns|µs|us|ms|sec|min|hr|yr|seconds|minutes|hours|days|years|µg|"
+                           "ug|mg|kg|µl|ul|ml|mol|mmol|µmol|ppm|°|°c|°f|deg|rad|pa|hpa|kpa|mpa|bar|kn|kj|ev|kw|kwh|"
+                           "mv|ma|hz|khz|mhz|ghz|rpm|db|kb|mb|gb|px|€|£|eur|usd|");
+}
+
+static void drop_exponent(char *name)
+{
+    static const char *const exponents[] = {"^2", "^3", "^-1", "-1", "²", "³"};
+
+    for (size_t i = 0; i < countof(exponents); i++) {
+        char *found = strstr(name, exponents[i]);
+
+        if (found && !strcmp(found, exponents[i]))
+            *found = 0;
+    }
+}
+
+/* As in kg, [m/s^2] and (1/h). Other words above numbers are values, such as None, min, 5%, n/2 and a path. So is a
+ * dash, unless the row has no name either. */
 static bool is_unit(const char *cell, const char *row)
 {
+    size_t len = strlen(cell), brackets = len > 2 && strchr("[(", *cell) && strchr("])", cell[len - 1]);
+    char  *copy, *rest;
+    bool   is_known = true;
+
     if (!strcmp(cell, "-"))
         return !*row || !strcmp(row, "-");
-    if (strspn(cell, "0123456789") || !strcasecmp(cell, "n/a"))
-        return false;
-    return strpbrk(cell, "[(%/$^") || strstr(cell, "°") || starts_with(cell, "µ") ||
-           is_listed(cell,
-                     "|nm|um|mm|cm|m|km|m2|m3|ft|ns|us|ms|s|sec|h|d|yr|seconds|minutes|hours|days|years|ug|mg|g|kg|"
-                     "t|ul|ml|l|mol|mmol|ppm|k|c|deg|rad|pa|hpa|kpa|mpa|bar|n|kn|j|kj|ev|w|kw|kwh|v|mv|ma|hz|khz|"
-                     "mhz|ghz|rpm|db|kb|mb|gb|px|€|£|eur|usd|");
+    if (!strcmp(cell, "[-]") || !strcasecmp(cell, "min"))
+        return brackets;
+    copy = xprintf("%.*s", (int)(len - 2 * brackets), cell + brackets);
+    rest = copy + (starts_with(copy, "1/") ? 2 : 0);
+    for (char *name; is_known && (name = strsep(&rest, "/* "));) {
+        drop_exponent(name);
+        is_known = is_simple_unit(name);
+    }
+    free(copy);
+    return is_known;
 }
 
 static bool is_number(const char *cell) { return !isnan(number_in(cell)) || numbers_form_of(cell) != NUMBER_OTHER; }

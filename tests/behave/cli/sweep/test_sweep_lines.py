@@ -186,6 +186,8 @@ def test_table_of_pandas__keeps_its_unnamed_first_column(client, tmp_path):
     (b"a;b\n1 250,75;2\n", "without marks between thousands"),
     (b"a;b\n900;1\n1.250;2\n", "line 3: in a table with semicolons"),
     (b"a,b\nname,kg\noak,2\n", "line 2 has units"),
+    (b"a,b\nname,[m/s^2]\noak,2\n", "line 2 has units"),
+    ("a,b\nname,µg/m³\noak,2\n".encode(), "line 2 has units"),
     (b"a,b\n-,-\n1,2\n", "line 2 has units"),
     (b"a,b\noak,0.1\nelm,0.2\nTotal,0.3\n", "line 4 has the totals"),
     (b"a,b\ngr\xf6\xdfe,2\n", "save the file as UTF-8"),
@@ -205,6 +207,8 @@ def test_damaged_table__is_refused_with_its_line(client, tmp_path, content, prob
     ("", "a;b\n1.250;1\n0.125;1", ["1.250", "0.125"]),
     ("", "a,b\nNone,auto\n5,1.250", ["None", "5"]),
     ("", "a,b\n1/3,n/a\n0.5,1", ["1/3", "0.5"]),
+    ("", "a,b,c,d,e,f,g,h,i\n/dev/null,sqrt(2),n/k,+5%,$SEED,(none),Jan/2020,min,2^8\n0,1,2,3,4,5,6,7,8",
+     ["/dev/null", "0"]),
     ("", "a,b\nbase,-\nnew,1", ["base", "new"]),
     ("", "a,b\nnorth,2020\nsouth,2020\nTotal,2020", ["north", "south", "Total"]),
     ("", "a,b\nmin,1\nmax,2\nsum,3", ["min", "max", "sum"])])
