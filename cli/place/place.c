@@ -130,6 +130,11 @@ static enum outcome read_cluster(const struct line *line, struct cluster *c)
         return o;
     if (cluster_settle(c, &why))
         o = give_up(path ? EXIT_LOCAL : EXIT_KUBECTL, "%s: %s", path ? path : "kubectl get", why.detail);
+    else if (path && !c->pods) /* a real cluster has at least those of its own system */
+        o = give_up(EXIT_LOCAL,
+                    "%s has no pods, so all nodes would count as empty; record both with `kubectl get nodes,pods -A -o "
+                    "json`. If they are empty, add the item {\"kind\":\"Pod\"}",
+                    path);
     return o;
 }
 
@@ -176,14 +181,6 @@ static void render(const struct cli *cli, const struct batch *b, const struct cl
     buf_printf(out, "%s\n", text);
     free(text);
     json_decref(jobs);
-}
-
-/* What nobody can mean is taken as it is written, and told. */
-static void tell_doubts(const struct cluster *c)
-{
-    if (!c->pods)
-        complain("the cluster has no pods, so all of its nodes count as empty; a recording needs both: "
-                 "kubectl get nodes,pods -A -o json");
 }
 
 /* The exit status: whether all pods have a place. */
@@ -277,10 +274,8 @@ static enum outcome run(struct cli *cli)
         o = read_batch(&cli->line, &b);
     if (!o)
         o = read_cluster(&cli->line, &c);
-    if (!o) {
-        tell_doubts(&c);
+    if (!o)
         o = place(cli, &b, &c);
-    }
     cluster_free(&c);
     batch_free(&b);
     return o;

@@ -19,5 +19,8 @@ INTERFACE = [
 
 # For each recorded client program: a text that it has once, and what it needs there today.
 PROGRAMS = {
-    "v1/client.sh": {"'millrace: 409 wrong-state: *'": "'millrace: 409 no-result: *'"},  # 0.2.0
+    "v1/client.sh": {
+        "'millrace: 409 wrong-state: *'": "'millrace: 409 no-result: *'",  # 0.2.0
+        '"status": "True"}]}}]}': '"status": "True"}]}}, {"kind": "Pod"}]}',  # 0.7.0
+    },
 }

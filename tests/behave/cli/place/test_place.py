@@ -189,7 +189,7 @@ def big(count):
     return {"kind": "List", "items": [
         {"kind": "Node", "metadata": {"name": f"n-{i:02}", "labels": {"kubernetes.io/hostname": f"host-{i:02}"}},
          "status": {"allocatable": {"cpu": str(100 - i), "memory": "100Gi", "pods": "110"},
-                    "conditions": [{"type": "Ready", "status": "True"}]}} for i in range(count)]}
+                    "conditions": [{"type": "Ready", "status": "True"}]}} for i in range(count)] + [{"kind": "Pod"}]}
 
 
 def test_weights_fall_from_100_to_15_and_on_to_1(place):
@@ -326,7 +326,7 @@ def random_cluster(dice):
                          "conditions": [{"type": "Ready", "status": dice.choice(["True"] * 9 + ["Unknown"])}]}} for i in range(dice.randrange(1, 12))]
     pods = [{"kind": "Pod", "metadata": {"name": f"pod-{i}"}, "status": {"phase": dice.choice(["Running"] * 5 + ["Succeeded"])},
              "spec": {"nodeName": f"node-{dice.randrange(12)}", "containers": [{"resources": {"requests": {
-                 "cpu": f"{dice.randrange(2000)}m", "memory": f"{dice.randrange(4000)}Mi"}}}]}} for i in range(dice.randrange(20))]
+                 "cpu": f"{dice.randrange(2000)}m", "memory": f"{dice.randrange(4000)}Mi"}}}]}} for i in range(dice.randrange(1, 20))]
     return {"kind": "List", "items": pods + nodes}
 
 
@@ -417,12 +417,13 @@ def test_a_large_batch_on_a_large_cluster_takes_seconds(explained):
     assert explained(batch, big(99))["pods"] == 3000
 
 
-# ---- what is taken as it is written, and told ------------------------------------------------------------
+# ---- input that cannot be meant --------------------------------------------------------------------------
 
 
-def test_a_cluster_without_pods_is_told(place):
-    assert "the cluster has no pods" in place([one()], big(2)).stderr
-    assert place([one()], recorded("balanced")).stderr == ""
+def test_a_recording_without_pods_is_refused(place):
+    nodes = {"kind": "List", "items": big(2)["items"][:2]}
+    assert "kubectl get nodes,pods" in place([one()], nodes, status=LOCAL).stderr
+    assert place([one()], big(2)).stderr == ""
 
 
 def test_memory_that_nobody_can_mean_is_refused(place):
