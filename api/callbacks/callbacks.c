@@ -53,7 +53,7 @@ struct callback {
     char              key[KEY_BYTES];
     char              mark[24];     /* identifies the ending that is reported: a retried job ends again */
     int64_t           tries;        /* including this one */
-    int64_t           since_ms;     /* wall: the first try */
+    int64_t           since_ms;     /* of the first try, by Redis' clock */
     struct callback  *next;         /* in the queue */
     char             *url, *sender; /* owned */
     char              host[BREAKER_HOST_BYTES];
@@ -94,7 +94,7 @@ static int64_t retry_delay_ms(const struct callback *cb)
 {
     int64_t ms = cb->tries < 12 ? INT64_C(1000) << cb->tries : WAIT_MAX_MS;
 
-    if (wall_ms() - cb->since_ms >= GIVE_UP_MS)
+    if (store_clock_now(&cb->all->gw->clock) - cb->since_ms >= GIVE_UP_MS)
         return 0;
     ms = ms < WAIT_MAX_MS ? ms : WAIT_MAX_MS;
     if (cb->pause_ms && !cb->called_ms)
@@ -107,15 +107,16 @@ static char *describe(const struct callback *cb, const char *error, int64_t agai
 {
     char       time[WALL_TEXT_BYTES];
     struct buf out = {0};
+    int64_t    now_ms = store_clock_now(&cb->all->gw->clock);
 
-    wall_format(wall_ms(), time);
+    wall_format(now_ms, time);
     buf_printf(&out, "{\"at\":\"%s\",\"tries\":%lld", time, (long long)cb->tries);
     if (*error) {
         buf_text(&out, ",\"error\":");
         buf_json(&out, error);
     }
     if (again_ms) {
-        wall_format(wall_ms() + again_ms, time);
+        wall_format(now_ms + again_ms, time);
         buf_printf(&out, ",\"next\":\"%s\"", time);
     }
     buf_text(&out, "}");

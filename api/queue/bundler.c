@@ -272,6 +272,8 @@ static void publish(struct bundle *bundle)
     for (size_t i = 0; i < bundle->count; i++)
         if (bundle->jobs[i]->epoch < m->epoch) /* use the oldest: that epoch's records may be lost */
             m->epoch = bundle->jobs[i]->epoch;
+    /* Not store_clock_now, which is wrong for a moment after this machine's clock is set. With a time that is a minute
+     * early, bundle.lua would drop the jobs as expired. */
     m->created_ms = mono_ms() + b->offset_ms;
     m->body_len = bundle->body.len;
     m->body = buf_detach(&bundle->body);
