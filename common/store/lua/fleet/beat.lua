@@ -10,18 +10,18 @@
 -- with 'time' the time.
 local now = string.format('%d', (clock()))
 local samples = ARGV[4] ~= '' and cjson.decode(ARGV[4]) or {}
-call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', '5000')
+call('SET', 'worker:' .. ARGV[2], ARGV[3], 'PX', BEAT_MS)
 if ARGV[5] then
-    call('SET', 'slots:' .. ARGV[2], ARGV[5], 'PX', '5000')
+    call('SET', 'slots:' .. ARGV[2], ARGV[5], 'PX', BEAT_MS)
 end
 -- A worker that states no size only sets readers:KIND to 1. A worker that overwrites this 1 sets work:small-bundles.
 for kind, bytes in string.gmatch(ARGV[6] or '', '([^%s=]+)=?(%d*)') do
     local size = (tonumber(bytes) or 0) >= 1048576 and 'large' or '1' -- BUNDLE_LARGE_BYTES
-    if call('SET', 'readers:' .. kind, size, 'PX', '5000', 'GET') == '1' and size == 'large' then
-        call('SET', 'work:small-bundles', '1', 'PX', '5000')
+    if call('SET', 'readers:' .. kind, size, 'PX', BEAT_MS, 'GET') == '1' and size == 'large' then
+        call('SET', 'work:small-bundles', '1', 'PX', BEAT_MS)
     end
 end
-if now - (call('ZSCORE', 'workers', ARGV[2]) or now) > 5000 then
+if now - (call('ZSCORE', 'workers', ARGV[2]) or now) > BEAT_MS then
     call('SET', 'work:returned', now, 'PX', '60000')
 end
 call('ZADD', 'workers', now, ARGV[2])
@@ -31,7 +31,7 @@ elseif ARGV[7] then
     census().note(ARGV[2], now, ARGV[7], ARGV[8])
 end
 if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of the previous epoch
-    call('ZREMRANGEBYSCORE', 'workers', '-inf', string.format('%d', now - 5000))
+    call('ZREMRANGEBYSCORE', 'workers', '-inf', string.format('%d', now - BEAT_MS))
 end
 
 local function own_queue(kind)

@@ -35,7 +35,6 @@
 local LANES = 32
 local HELD_MS = 3000 -- a lane stays its sender's for so long after a submit, or after a worker saw a message in it
 local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to be durable
-local BEAT_MS = '5000'
 local LARGE_SLOTS, COUNT_MS = 128, 100 -- in such a fleet, reports within this time share counts of workers and jobs
 local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
 local REPLACE_MS = 180000 -- after a move, lanes keep their messages for so long without a worker: a new one may be starting

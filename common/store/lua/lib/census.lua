@@ -18,7 +18,7 @@ census = function()
     end
     local SEEN, ENTRIES = 'work:census:seen', 'work:census:entries'
     local PROFILES, BUSY = 'work:census:profiles', 'work:census:busy'
-    local LIVE_MS, PAGE = 5000, 64 -- the first is the TTL of worker:NAME
+    local PAGE = 64
 
     -- sign: '' adds the entry, '-' subtracts it.
     local function count(entry, sign)
@@ -52,7 +52,7 @@ census = function()
     end
 
     local function expire(now)
-        for _, name in ipairs(call('ZRANGEBYSCORE', SEEN, '-inf', now - LIVE_MS)) do
+        for _, name in ipairs(call('ZRANGEBYSCORE', SEEN, '-inf', now - BEAT_MS)) do
             local worker = t.profile_of(name)
             if worker.in_pod and not worker.resident then
                 call('HSET', 'work:census:vanished', t.host_of(name), string.format('%d %s', now, cjson.encode(worker)))
@@ -77,7 +77,7 @@ census = function()
     function t.is_complete()
         local now = clock()
         expire(now)
-        return call('ZCARD', SEEN) == call('ZCOUNT', 'workers', now - LIVE_MS + 1, '+inf')
+        return call('ZCARD', SEEN) == call('ZCOUNT', 'workers', now - BEAT_MS + 1, '+inf')
     end
 
     -- Only if is_complete.

@@ -121,6 +121,7 @@ local evicted, eviction, pulled_jobs
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet
+local BEAT_MS, LEADER_MS = 5000, 3000 -- the lifetimes of a heartbeat, and of the key `leader`
 local LISTED = {completed = 1e13, failed = 2e13, cancelled = 3e13}
 if call('GET', 'epoch') ~= ARGV[1] then
     return 'epoch'

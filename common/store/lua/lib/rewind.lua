@@ -3,7 +3,7 @@
 -- If Redis' clock was set back, gives heartbeats and short locks their usual lifetime again. Redis stores an expiry as
 -- a time, so they would last as much longer as the step was.
 local function rewind(now)
-    local LEADER_MS, BEAT_MS, SETTLING_MS = 3000, 5000, 7000 -- as in overdue.lua, beat.lua and boot.lua
+    local SETTLING_MS = 7000 -- as in boot.lua, which has no libraries
     local ahead = call('ZRANGEBYSCORE', 'workers', now + 1, '+inf', 'LIMIT', 0, 1)[1]
     local has_stepped = call('PTTL', 'leader') > LEADER_MS or ahead and call('PTTL', 'worker:' .. ahead) > BEAT_MS or
         now < ARGV[1] / 1000 and call('PTTL', 'settling') > SETTLING_MS

@@ -33,7 +33,6 @@ local PENDING_MS, RECHECK_MS, WAIT_MAX_MS = 15000, 30000, 3600000
 local LONG_MS = 60000 -- a job whose lease ended so long ago should have been taken over
 local IDLE_MS = 600000
 local WAKE_MS = 600000 -- well within the hour after which after:ID expires
-local BEAT_MS = 5000 -- a worker without a beat for so long is gone
 local PASSED_MS = 32000 -- the longest delay of unfit.lua
 local SCAN_JOBS, STEP_JOBS, STEP_BYTES, READS_MAX = 2000, 250, 2097152, 3
 local now, queue = clock(), ARGV[3]

@@ -29,11 +29,11 @@ for _, queue in ipairs(rare().queues('run')) do
         republish_late('run', queue)
     end
 end
-if not call('SET', 'leader', ARGV[2], 'NX', 'PX', 3000) then
+if not call('SET', 'leader', ARGV[2], 'NX', 'PX', LEADER_MS) then
     if call('GET', 'leader') ~= ARGV[2] then
         return 'ok'
     end
-    call('PEXPIRE', 'leader', 3000)
+    call('PEXPIRE', 'leader', LEADER_MS)
 end
 call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
