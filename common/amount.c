@@ -211,6 +211,8 @@ bool amount_read_range(const char *text, int64_t *from, int64_t *to)
 
     if (!second || text[first + 1 + second])
         return false;
+    if ((first > 1 && *text == '0') || (second > 1 && text[first + 1] == '0')) /* {index} would lose the zeros */
+        return false;
     *from = strtoll(text, NULL, 10); /* an overflow gives INT64_MAX */
     *to = strtoll(text + first + 1, NULL, 10);
     return *from <= *to && *to <= ARRAY_MAX;

@@ -164,7 +164,7 @@ enum err config_load(struct settings *out, struct fault *why)
         e = set(&rows[i], text ? text : rows[i].fallback, out, why);
     }
     if (value_of("MILLRACE_RETENTION_SECONDS") && !value_of("MILLRACE_UNFETCHED_SECONDS"))
-        out->unfetched_s = 0; /* whoever has chosen how long results stay means all of them */
+        out->unfetched_s = 0; /* a retention that was set applies to all results */
     if (!e && out->timeout_s > out->timeout_max_s)
         e = fault_set(why, ERR_CONFIG, "MILLRACE_TIMEOUT_SECONDS is %lld, above MILLRACE_TIMEOUT_MAX_SECONDS, %lld",
                       (long long)out->timeout_s, (long long)out->timeout_max_s);

@@ -19,7 +19,6 @@
 #include "api/gateway.h"
 #include "api/http/query.h"
 #include "api/reply/errors.h"
-#include "api/reply/input_warning.h"
 #include "api/reply/job_error.h"
 #include "api/reply/longpoll.h"
 #include "api/results/pieces.h"
@@ -166,7 +165,7 @@ static const struct rendering *choose_form(const struct kind_spec *kind, bool is
 
 static void put_head(struct page_entry *e, const struct record *record)
 {
-    static const enum job_option shown[] = {JOB_OPTION_label, JOB_OPTION_index, JOB_OPTION_values};
+    static const enum job_option shown[] = {JOB_OPTION_label, JOB_OPTION_index, JOB_OPTION_values, JOB_OPTION_warning};
 
     buf_printf(&e->head, "{\"id\":\"%s\",\"kind\":\"%s\",\"state\":\"%s\"", record->id, record->kind,
                job_state_name(record->state));
@@ -175,7 +174,6 @@ static void put_head(struct page_entry *e, const struct record *record)
             buf_printf(&e->head, ",\"%s\":", job_options[shown[i]].name);
             job_option_put(&e->head, shown[i], record->options[shown[i]]);
         }
-    input_warning_put(&e->head, record);
     if (*record->replaced_by)
         buf_printf(&e->head, ",\"replaced_by\":\"%s\"", record->replaced_by);
     if (record->state == JOB_FAILED)
@@ -212,7 +210,7 @@ static void put_missing(struct page_entry *e, const char *state, const char *det
 {
     buf_printf(&e->head, "{\"id\":\"%s\",\"state\":\"%s\"", e->id, state);
     e->detail = detail;
-    e->finished_ms = wall_ms();
+    e->finished_ms = store_clock_now(&e->results->gw->clock);
 }
 
 static enum err open_ahead(void *ctx, struct fault *why)

@@ -2,6 +2,7 @@
 /* lookup.c - one HEAD for each object, or a ranged GET if its first bytes are needed. */
 #include "api/objects/lookup.h"
 
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -32,7 +33,7 @@ static enum err check_encoding(const char *address, const struct object_version 
 
     if (!*version->encoding)
         return ERR_OK;
-    for (size_t i = 0; dot && i < sizeof extensions / sizeof *extensions; i++)
+    for (size_t i = 0; dot && i < countof(extensions); i++)
         if (!strcasecmp(dot, extensions[i]))
             return ERR_OK;
     return fault_set(why, ERR_BODY,

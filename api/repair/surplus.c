@@ -30,9 +30,7 @@ struct surplus {
 /* Before libuv 1.45, uv_get_free_memory counts the page cache as used. */
 static bool is_memory_short(const struct gateway *gw)
 {
-    if (store_percent_full(gw->store)) /* its maxmemory decides: a gateway's small container says nothing about it */
-        return false;
-    return shortage_of_memory(store_memory_used(gw->store), cgroup_usable_memory(""),
+    return shortage_of_memory(store_percent_full(gw->store), store_memory_used(gw->store), cgroup_usable_memory(""),
                               cgroup_read("/proc", "meminfo", "MemAvailable:") * 1024);
 }
 

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "api/gateway.h"
-#include "api/reply/input_warning.h"
 #include "api/reply/job_error.h"
 #include "common/clock.h"
 
@@ -63,7 +62,7 @@ static void put_group(struct buf *out, const struct record *r)
 static void put_options(struct buf *out, const struct record *r)
 {
     for (int i = 0; i < JOB_OPTION_COUNT; i++)
-        if (r->options[i] && i != JOB_OPTION_warning) { /* input_warning_put writes that */
+        if (r->options[i]) {
             buf_printf(out, ",\"%s\":", job_options[i].name);
             job_option_put(out, (enum job_option)i, r->options[i]);
         }
@@ -100,7 +99,6 @@ static void put_record(const struct gateway *gw, const char *prefix, const struc
     put_options(out, r);
     if (!r->options[JOB_OPTION_pool])
         put_text(out, "pool", record_pool(gw, r));
-    input_warning_put(out, r);
     for (int i = 0; i < PARAMS_PIECES && r->params[i]; i++)
         buf_printf(out, "%s%s", i ? "" : ",\"params\":", r->params[i]);
     if (r->result_bytes >= 0) {

@@ -2,7 +2,6 @@
 /* batch_parser.c - splits a body into lines, and expands each line into job specs. */
 #include "api/submit/batch_parser.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdlib.h>
@@ -198,14 +197,6 @@ static size_t memory_of(json_t *value) /* NOLINT(misc-no-recursion): Jansson lim
     return bytes;
 }
 
-/* range: A-B, valid. */
-static bool has_leading_zeros(const char *range)
-{
-    const char *last = strchr(range, '-') + 1;
-
-    return (*range == '0' && isdigit((unsigned char)range[1])) || (*last == '0' && last[1]);
-}
-
 static enum err read_line(struct batch_parser *p, struct fault *why)
 {
     const char  *text = p->text.data + p->at, *range;
@@ -230,11 +221,8 @@ static enum err read_line(struct batch_parser *p, struct fault *why)
     if (p->line_memory > p->line_len + PARSED_SLACK)
         buf_append(&p->source, text + mark, p->line_len - mark);
     if (!e && range && !amount_read_range(range, &p->index, &p->last))
-        e = fault_set(why, ERR_PARAM, "array is '%.60s'; use a range such as 1-1000, up to %d", range, ARRAY_MAX);
-    if (!e && range && has_leading_zeros(range))
-        e = fault_set(why, ERR_PARAM,
-                      INDEX " would lose the leading zeros of %.60s; leave them out, or send a line for each job",
-                      range);
+        e = fault_set(why, ERR_PARAM, "array is '%.60s'; use a range such as 1-1000, up to %d, without leading zeros",
+                      range, ARRAY_MAX);
     if (e)
         p->index = p->last = 0;
     return e;

@@ -2,6 +2,8 @@
 /* numbers.c - tells the decimal mark from the marks between thousands. */
 #include "cli/sweep/numbers.h"
 
+#include <stdcountof.h>
+
 #include "common/str.h"
 
 #define DIGITS "0123456789"
@@ -43,7 +45,7 @@ enum number_form numbers_form_of(const char *cell)
         return NUMBER_DECIMAL_COMMA;
     if (end && (!*end || is_fraction(end, '.')))
         return NUMBER_GROUPED;
-    for (size_t i = 0; i < sizeof before_comma / sizeof *before_comma; i++)
+    for (size_t i = 0; i < countof(before_comma); i++)
         if ((end = skip_groups(start, before_comma[i])) && is_fraction(end, ','))
             return NUMBER_GROUPED;
     end = skip_groups(start, ".");

@@ -1,5 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* test_cron.c - cron expressions and time zones, including daylight saving changes. */
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>
@@ -171,7 +172,7 @@ static void oversized_step_in_a_list_of_days__is_accepted(void **state)
     static const char *const texts[] = {"1 1 */100,1-7 * MON", "0 0 1-7 * */8,6"};
 
     (void)state;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         assert_int_equal(cron_check(texts[i], NULL), ERR_OK);
     DUE(texts[0], "UTC", "2026-12-24T00:00:00.000Z", "2027-01-04T01:01", "2027-02-01T01:01", "2027-03-01T01:01",
         "2027-04-05T01:01");
@@ -223,7 +224,7 @@ static void invalid_cron_or_zone__is_rejected(void **state)
     struct fault             why;
 
     (void)state;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+    for (size_t i = 0; i < countof(texts); i++)
         assert_int_equal(cron_read(texts[i], &c, &why), ERR_PARAM);
     for (size_t i = 0; i < sizeof zones / sizeof *zones; i++)
         assert_int_equal(zone_find(zones[i], &z, &why), ERR_PARAM);

@@ -74,7 +74,8 @@ static void ranges__are_two_plain_numbers_up_to_the_limit(void **state)
     int64_t                  from, to;
 
     (void)state;
-    assert_true(amount_read_range("007-1000000000", &from, &to) && from == 7 && to == ARRAY_MAX);
+    assert_false(amount_read_range("08-10", &from, &to) || amount_read_range("8-010", &from, &to));
+    assert_true(amount_read_range("0-1000000000", &from, &to) && from == 0 && to == ARRAY_MAX);
     for (size_t i = 0; i < COUNT(wrong); i++)
         assert_false(amount_read_range(wrong[i], &from, &to));
 }

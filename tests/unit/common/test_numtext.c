@@ -2,6 +2,7 @@
 /* test_numtext.c - numbers to text and back, at the ends of the range. */
 #include <float.h>
 #include <math.h>
+#include <stdcountof.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -130,7 +131,7 @@ static void numtext__prints_whole_numbers_as_digits_below_2_to_the_53(void **sta
     char text[NUMTEXT_BYTES + 1];
 
     (void)state;
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < countof(cases); i++) {
         text[numtext_print(cases[i].value, text)] = 0;
         assert_string_equal(text, cases[i].text);
     }

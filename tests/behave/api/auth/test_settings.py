@@ -19,6 +19,7 @@ def test_unknown_and_malformed_settings_are_refused_by_name(program):
     assert "MILLRACE_PORT" in start_refused(program, MILLRACE_PORT="eighty")
     assert "quorum|classic" in start_refused(program, MILLRACE_QUEUE_TYPE="stream")
     assert "MILLRACE_REDIS_URL" in start_refused(program, MILLRACE_REDIS_URL="http://127.0.0.1/")
+    assert "write / as %2F" in start_refused(program, MILLRACE_REDIS_URL="redis://ann:xY/Qr=@127.0.0.1:1")
     assert "MILLRACE_AMQP_URL" in start_refused(program, MILLRACE_AMQP_URL="nonsense://x")
 
 

@@ -121,6 +121,11 @@ def test_header_that_a_proxy_has_removed__is_missed(fleet):
     refused(submit(fleet, "true", set="-"), 400, "bad-parameter", "Millrace-Set")
 
 
+def test_variable_with_a_nul__is_refused(fleet):
+    answer = fleet.call("POST", "/jobs/run?arg=true&set=-", headers={**KEY, "Millrace-Set": "A=a%00b"})
+    refused(answer, 400, "bad-parameter", "Millrace-Set has a NUL")
+
+
 def test_variables__are_in_no_answer_or_log_and_survive_a_retry_with_another_program(fleet):
     group = fleet.call("POST", "/groups", headers=KEY).json()["id"]
     old = run(fleet, "sh", "go", program=send(fleet, go="exit 3"), set=f"TOKEN={SECRET}", group=group)
