@@ -40,7 +40,8 @@ add_executable(millrace main.c line.c help.c interrupt.c messages.c patience.c $
 target_link_libraries(millrace PRIVATE map_core place_core pack_core scan_core sweep_core ground sha256 voucher
     PkgConfig::libcurl)
 target_sources(millrace PRIVATE sweep/params.c sweep/runs.c sweep/sources.c sweep/submit.c sweep/sweep.c
-    sweep/braces.c sweep/rows.c sweep/unquoted.c sweep/uses.c sweep/warnings.c program/habits.c)
+    sweep/braces.c sweep/rows.c sweep/unquoted.c sweep/uses.c program/habits.c program/inherit.c program/lacks.c
+    program/sbatch.c program/zone.c)
 
 install_manual(millrace 1 man)
 # The program prints its own shell completion scripts.

@@ -111,6 +111,9 @@ void line_free(struct line *line);
 /* Warns of each value that a later one overrides. */
 void line_warn_of_repeats(const struct line *line);
 
+/* The row of the verb's own option with this name, or -1, which no line has. */
+int line_option_named(const struct line *line, const char *name);
+
 bool        line_has(const struct line *line, int option);
 const char *line_text(const struct line *line, int option, const char *fallback); /* the last one given */
 int64_t     line_count(const struct line *line, int option, int64_t fallback);

@@ -81,6 +81,11 @@ static int find_option(const struct line *line, const char *name, size_t len, ch
     return own >= 0 ? own : common >= 0 ? COMMON + common : -1;
 }
 
+int line_option_named(const struct line *line, const char *name)
+{
+    return find_in(line->verb->options, name, strlen(name), 0);
+}
+
 static const struct option *option_row(const struct line *line, int option)
 {
     return option >= COMMON ? &common_options[option - COMMON] : &line->verb->options[option];

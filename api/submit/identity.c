@@ -17,7 +17,7 @@ bool identity_may_reuse(char *const options[JOB_OPTION_COUNT])
 }
 
 /* The options in the digest for reuse=1: the sender, unless results are shared, what the job waits for,
- * its process, its objects, the Python of a build, and the pool that it names. */
+ * its process, its objects, its Python, and the pool that it names. */
 static void put_reuse_options(const struct submit *s, struct buf *out)
 {
     static const int digested[] = {

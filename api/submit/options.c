@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "kinds/command/spec/build.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/spec/sent.h"
 
@@ -76,8 +75,8 @@ enum err options_resolve(struct options *o, const struct kind_spec *kind, const 
                              kind->name);
         if (i == JOB_OPTION_process && !kind->check_process)
             return fault_set(why, ERR_PARAM, "process is for the kind run, not for the kind %s", kind->name);
-        if (i == JOB_OPTION_abi && (kind != &run_spec || !build_format(args)))
-            return fault_set(why, ERR_PARAM, "abi is for jobs that build packages; leave it out");
+        if (i == JOB_OPTION_abi && kind != &run_spec)
+            return fault_set(why, ERR_PARAM, "abi is for the kind run, not for the kind %s", kind->name);
         if (i == JOB_OPTION_output_object && kind == &run_spec && sent_collects(args))
             return fault_set(why, ERR_PARAM,
                              "collected files cannot go to an object; leave out collect, and write them into {out}/");

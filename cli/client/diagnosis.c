@@ -121,40 +121,6 @@ char *diagnose_host(struct cli *cli, const char *id)
     return host;
 }
 
-static const char *python_of(const json_t *variants, size_t i)
-{
-    return text_of(json_object_get(json_array_get(variants, i), "versions"), "python");
-}
-
-void diagnose_pythons(const json_t *environment)
-{
-    const json_t *variants = json_object_get(environment, "variants");
-    const char   *usual = python_of(variants, 0), *patch = strrchr(usual, '.');
-
-    for (size_t i = 1; patch && i < json_array_size(variants); i++)
-        if (*python_of(variants, i) && strncmp(usual, python_of(variants, i), (size_t)(patch - usual) + 1) != 0) {
-            complain("the workers have Python %s and %s, and each run takes that of its worker, so results may differ; "
-                     "--packages ties the runs to one version",
-                     usual, python_of(variants, i));
-            return;
-        }
-}
-
-json_t *diagnose_environment(struct cli *cli, const char *name)
-{
-    json_t       *answer = ask(cli, "/environments"), *found = NULL;
-    const json_t *all = json_object_get(answer, "environments");
-
-    for (size_t i = 0; !found && i < json_array_size(all); i++) {
-        json_t *each = json_array_get(all, i);
-
-        if (name ? !strcmp(text_of(each, "name"), name) : json_is_true(json_object_get(each, "allowed")))
-            found = json_incref(each);
-    }
-    json_decref(answer);
-    return found;
-}
-
 static void print_note(const json_t *finding)
 {
     printf("%-10s ", "note");

@@ -25,10 +25,4 @@ bool diagnose_unfit_worker(struct cli *cli, const json_t *group, struct buf *not
 /* Returns the host of the job's last attempt (owned), or NULL. */
 char *diagnose_host(struct cli *cli, const char *id);
 
-/* Returns (owned) this entry of GET /environments, or NULL. name NULL: the first that the key may use. */
-json_t *diagnose_environment(struct cli *cli, const char *name);
-
-/* Warns if live workers have several minor versions of Python in this entry of GET /environments. */
-void diagnose_pythons(const json_t *environment);
-
 #endif

@@ -331,13 +331,9 @@ static enum outcome open_state(struct map *m)
 /* A worker would refuse such a name too, but only while the other files run. */
 static enum outcome check_names(struct map *m)
 {
-    char   **words = NULL, *name_for_all = target_value(m->state.target, "name", 0);
+    char   **words = target_words(m->state.target), *name_for_all = target_value(m->state.target, "name", 0);
     enum err e = ERR_OK;
 
-    for (int i = 0; !i || words[i - 1]; i++) {
-        words = xrealloc(words, ((size_t)i + 1) * sizeof *words);
-        words[i] = target_value(m->state.target, "arg", i);
-    }
     for (size_t i = 0; !e && !name_for_all && i < m->plan.count; i++)
         if (plan_at(&m->plan, i)->state == PLAN_TO_DO && !plan_at(&m->plan, i)->is_gone) {
             char *name = target_input_name(plan_name(&m->plan, i));
@@ -358,7 +354,6 @@ static enum outcome prepare(struct map *m)
     if (set_target(m))
         return refuse(m);
     heed_options(m);
-    m->cli->patience.expects_fleet = true; /* a map may be started before its fleet */
     o = make_plan(m);
     if (!o && !m->is_new)
         o = take_up(m);
@@ -564,6 +559,7 @@ static enum outcome start(struct map *m)
         return EXIT_USAGE;
     patience_await(&m->cli->patience, "the jobs of the map");
     o = open_state(m);
+    m->cli->patience.expects_fleet = true; /* a map may be started before its fleet */
     if (!o)
         o = map_send_program(m->cli, &m->options, &m->state, m->dataset, &m->sources);
     if (!o)

@@ -268,7 +268,7 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
     program->files.may_come_back = program->collects;
     pack_order_times(&program->files, program->collects, &notice);
     if (notice.len)
-        complain("%s, or use run or sweep --in-place", notice.data);
+        lacks_add(&program->lacks, MENDED_IN_PLACE, "%s", notice.data);
     buf_free(&notice);
     return addresses_check(&program->files, limits.data ? DATA_VALUES_MAX - parts : 0);
 }

@@ -31,6 +31,7 @@ struct file_list {
     struct sent_file *files; /* owned */
     size_t            count;
     bool              may_come_back; /* the jobs collect, so private files are sent as private */
+    bool              needs_times;   /* the program compares them, as a build tool does */
 };
 
 struct file_stamp file_stamp_of(const struct stat *s);

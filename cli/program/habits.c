@@ -4,12 +4,14 @@
 
 #include <ctype.h>
 #include <poll.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/str.h"
+#include "common/sys/paths.h"
 
 #define PIPE_WAIT_MS 50 /* the writer of a pipeline starts together with the client */
 
@@ -63,15 +65,16 @@ static bool is_ordinary_argument(const char *const *words, size_t i)
            (is_among(before, separator_options) || strstr(before, "sep") || strstr(before, "delim"));
 }
 
-void habits_shell_syntax(const char *const *words, size_t count)
+void habits_shell_syntax(struct lacks *l, const char *const *words, size_t count)
 {
     if (count == 1 && strchr(*words, ' ') && access(*words, F_OK))
         complain("no shell splits '%.200s', so all of it is the program's name; write -- sh -c 'LINE'", *words);
     for (size_t i = 1; i < count; i++) {
-        bool is_operator = is_among(words[i], operators) && i + 1 < count && *words[i + 1] != '-';
+        bool is_operator = is_among(words[i], operators) && i + 1 < count && !strchr("-0123456789", *words[i + 1]);
 
         if ((is_operator || is_joined_redirection(words[i])) && !is_ordinary_argument(words, i)) {
-            complain(
+            lacks_add(
+                l, MENDED_BY_USER,
                 "no shell runs the command, so %.200s gets '%.200s' as an argument; for a shell, write -- sh -c 'LINE'",
                 *words, words[i]);
             return;
@@ -81,28 +84,38 @@ void habits_shell_syntax(const char *const *words, size_t count)
 
 /* ---- GNU parallel ---- */
 
-void habits_sweep_placeholder(const char *const *words, const char *placeholder)
+void habits_of_sweep(struct lacks *l, const char *const *words, const char *placeholder)
 {
-    if (habits_has_own_braces(words))
+    const char *found = NULL;
+
+    if (habits_has_own_braces(words) || !strcmp(basename(*words), "parallel"))
         return;
-    for (; *words; words++)
+    if (is_among(":::", words)) {
+        lacks_add(l, MENDED_BY_USER,
+                  "the program would get ::: and the values after it as plain arguments; for a run with each value, "
+                  "use `millrace sweep`");
+        return;
+    }
+    for (; placeholder && !found && *words; words++)
         for (const char *const *braces = sweep_placeholders; *braces; braces++)
-            if (starts_with(*words, *braces)) {
-                complain("only `millrace sweep` replaces %s; here, write %s", *braces, placeholder);
-                return;
-            }
+            found = starts_with(*words, *braces) ? *braces : found;
+    if (found)
+        lacks_add(l, MENDED_BY_USER, "only `millrace sweep` replaces %s; here, write %s", found, placeholder);
 }
 
-/* A file that is partly read belongs to the caller, such as a loop with `read`. */
-void habits_unread_input(const char *remedy)
+/* An input that the caller has too, or has partly read, is its own, as in a loop with `read`. */
+void habits_unread_input(struct lacks *l, const char *remedy)
 {
+    char       *of_parent = xprintf("/proc/%d/fd/0", (int)getppid());
+    bool        is_shared = paths_are_same_file(of_parent, "/dev/stdin");
     struct stat st;
     int         bytes = 0;
 
-    if (fstat(STDIN_FILENO, &st) ||
+    free(of_parent);
+    if (is_shared || fstat(STDIN_FILENO, &st) ||
         !(S_ISFIFO(st.st_mode) || (S_ISREG(st.st_mode) && !lseek(STDIN_FILENO, 0, SEEK_CUR))))
         return;
     if (poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, PIPE_WAIT_MS) > 0 &&
         !ioctl(STDIN_FILENO, FIONREAD, &bytes) && bytes)
-        complain("the standard input is ignored; %s, or else add `< /dev/null`", remedy);
+        lacks_add(l, MENDED_BY_USER, "the standard input is ignored; %s, or else add `< /dev/null`", remedy);
 }

@@ -80,16 +80,17 @@ static enum outcome add_program(struct cli *cli, struct job_spec *spec)
 {
     struct sent_program program;
     enum outcome        o = program_read(&cli->line, SPEC_PROGRAM, &program);
+    bool                is_array = line_has(&cli->line, line_option_named(&cli->line, "array"));
     char              **params;
 
     for (int i = 0; i < spec->count; i++)
         program_note_param(&program, spec->pairs[i]);
     if (!o)
         o = program_check_stdin(&program, line_text(&cli->line, SPEC_FILE, NULL));
+    if (!o && is_array && !program_reads_stdin(&program) && !line_has(&cli->line, SPEC_FILE))
+        habits_unread_input(&program.lacks, "for a job with each line, use `millrace sweep`");
     if (!o)
-        o = program_send(cli, &program);
-    if (!o)
-        job_spec_warn(cli, &program);
+        o = job_spec_send(cli, &program, is_array ? INDEX : NULL);
     for (const char *const *word = cli->line.program; *word; word++)
         add_pair(spec, "arg", *word);
     params = program_params(&program);
@@ -140,20 +141,20 @@ void job_spec_free(struct job_spec *spec)
     free(spec->pairs);
 }
 
-void job_spec_warn(struct cli *cli, const struct sent_program *program)
+enum outcome job_spec_send(struct cli *cli, struct sent_program *program, const char *placeholder)
 {
     const char *const *words = cli->line.program;
     struct mentions    mentions = {0};
+    enum outcome       o;
 
-    habits_shell_syntax(words, strings_count((char *const *)words));
-    mentions_add(&mentions, words);
-    preflight_warn(cli, program, &mentions);
+    habits_shell_syntax(&program->lacks, words, strings_count((char *const *)words));
+    habits_of_sweep(&program->lacks, words, placeholder);
+    preflight_scan(program, &mentions, words);
+    o = program->is_in_place ? EXIT_OK : program_send(cli, program);
+    if (!o)
+        o = preflight_check(cli, program, &mentions, words);
     mentions_fini(&mentions);
-    while (*words && strcmp(*words, ":::") != 0)
-        words++;
-    if (*words)
-        complain("the program gets ::: and the values after it as plain arguments; for a run with each value, use "
-                 "`millrace sweep`");
+    return o;
 }
 
 /* ---- the input ---- */

@@ -41,8 +41,9 @@ const char *job_spec_file(const struct line *line);
 /* The content type of the input file. */
 const char *job_spec_type(const struct line *line, const char *file);
 
-/* After program_send: warns of shell operators, what a job will lack, and the ::: that only `sweep` expands. */
-void job_spec_warn(struct cli *cli, const struct sent_program *program);
+/* Sends the program of the command line, unless it runs in place, and refuses it if its job would lack something.
+ * placeholder: what the verb has in place of a sweep's {1}, or NULL. Prints any error. */
+enum outcome job_spec_send(struct cli *cli, struct sent_program *program, const char *placeholder);
 
 /* After the gateway has refused the job: if the word after "--" was read as a KIND, says how to run it as a program. */
 void job_spec_explain_refusal(const struct line *line);

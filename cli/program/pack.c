@@ -675,11 +675,21 @@ static void note_stale_data(const struct file_list *list, struct buf *notice)
     buf_text(notice, ", which jobs cannot see because large data has no times; if it is out of date, make it again");
 }
 
+/* Ranks give all data one place. */
+static bool has_several_data(const struct file_list *list)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < list->count; i++)
+        count += list->files[i].part > PART_PROGRAM;
+    return count > 1;
+}
+
 void pack_order_times(struct file_list *list, bool collects, struct buf *notice)
 {
-    if (has_build_file(list)) {
+    if (has_build_file(list) || (list->needs_times && has_several_data(list))) {
         set_build_times(list);
-    } else if (collects && list->count) {
+    } else if ((collects || list->needs_times) && list->count) {
         set_ranks(list);
         note_stale_data(list, notice);
     }

@@ -20,8 +20,8 @@ bool pack_is_address(const char *path);
 enum err pack_list(const char *const *paths, const char *const *modules, const char *const *skipped,
                    struct file_list *list, struct buf *notice, struct fault *why) MUST_CHECK;
 
-/* Sets each mtime, if the jobs collect their files or the list has the file of a build tool. If an order that may
- * matter is lost, appends a line for the user to notice. */
+/* Sets each mtime, if the jobs collect their files, or the list needs times or has the file of a build tool. If an
+ * order that may matter is lost, appends a line for the user to notice. */
 void pack_order_times(struct file_list *list, bool collects, struct buf *notice);
 
 #endif

@@ -145,4 +145,5 @@ void packages_fini(struct packages *packages)
     free(packages->pool);
     json_decref(packages->local);
     json_decref(packages->needs);
+    json_decref(packages->left);
 }

@@ -16,6 +16,7 @@ struct packages {
     json_t     *local; /* owned: {"venv":its absolute path,"editable":[paths]}; {} for a list; NULL: unknown */
     json_t     *needs; /* owned, or NULL: the values of packages_needs, by name */
     char       *pool;  /* owned: where to build; NULL: where a job without needs runs */
+    json_t     *left;  /* owned, or NULL: a sentence for each kind of file that a virtual environment leaves behind */
 };
 
 /* The parameters that decide a job's pool, and NULL after them. */

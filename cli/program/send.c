@@ -219,7 +219,8 @@ char **program_params(const struct sent_program *program)
     size_t count = strings_count(program->variables);
     char **params, **next;
 
-    next = params = xcalloc(count + strings_count(program->data) + 4, sizeof *params);
+    next = params =
+        xcalloc(count + strings_count(program->data) + strings_count(program->inherited) + 4, sizeof *params);
     if (*program->id)
         *next++ = pair_of("program", program->id);
     for (char *const *value = program->data; value && *value; value++)
@@ -230,6 +231,8 @@ char **program_params(const struct sent_program *program)
         *next++ = pair_of("packages", program->packages.id);
     for (size_t i = 0; i < count; i++)
         *next++ = pair_of("set", program->variables[i]);
+    for (char *const *pair = program->inherited; pair && *pair; pair++)
+        *next++ = xstrdup(*pair);
     return params;
 }
 
@@ -239,5 +242,7 @@ void program_fini(struct sent_program *program)
     file_list_free(&program->files);
     strings_free(program->data);
     strings_free(program->variables);
+    strings_free(program->inherited);
     packages_fini(&program->packages);
+    lacks_fini(&program->lacks);
 }

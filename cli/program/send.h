@@ -1,16 +1,25 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* send.h - uploads a local program to the fleet, for the verbs that accept --with and "--".
  *
- *   program_read -> program_send -> program_params -> program_fini
+ *   program_read -> program_send -> preflight_check -> program_params -> program_fini
  */
 #ifndef MILLRACE_CLI_SEND_H
 #define MILLRACE_CLI_SEND_H
 
 #include "cli/program/file_list.h"
+#include "cli/program/lacks.h"
 #include "cli/program/packages.h"
 
 /* The options that describe a program. Their rows are adjacent in a verb's table, in this order. */
-enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM_PARAM, PROGRAM_COUNT };
+enum {
+    PROGRAM_WITH,
+    PROGRAM_PACKAGES,
+    PROGRAM_SET,
+    PROGRAM_ENVIRONMENT,
+    PROGRAM_PARAM,
+    PROGRAM_WITHOUT,
+    PROGRAM_COUNT
+};
 
 /* clang-format off */
 #define PROGRAM_ROWS(first) \
@@ -25,7 +34,8 @@ enum { PROGRAM_WITH, PROGRAM_PACKAGES, PROGRAM_SET, PROGRAM_ENVIRONMENT, PROGRAM
         "the environment to run in (the first one, or the first that fits --packages)", 0, 0, NULL}, \
     [(first) + PROGRAM_PARAM] = {"param", 'p', OPTION_TEXTS, "NAME=VALUE", \
         "a parameter of each job, as timeout=6h, memory=12G (one hour, 4 GiB), memory_max=64G or pool=NAME; " \
-        "may be repeated", 0, 0, NULL}
+        "may be repeated", 0, 0, NULL}, \
+    [(first) + PROGRAM_WITHOUT] = GO_WITHOUT_ROW
 /* clang-format on */
 
 struct sent_program {
@@ -43,6 +53,9 @@ struct sent_program {
     char           **data;       /* owned: the values of the parameter `data`, for strings_free; or NULL */
     bool             takes_data; /* the gateway does */
     bool             had_data;   /* an earlier run had, so even a dry run needs the gateway's limits for equal ids */
+
+    struct lacks lacks;     /* that were found so far */
+    char       **inherited; /* owned: the parameters of inherit.h, for strings_free; or NULL */
 };
 
 /* Returns the values of the option --with, and NULL after them. The list is owned, its texts are borrowed. */
@@ -79,8 +92,8 @@ enum outcome program_send_files(struct cli *cli, struct sent_program *program);
 /* After program_send: true if a job finds a file or folder at this relative path. */
 bool program_has(const struct sent_program *program, const char *path);
 
-/* Returns "NAME=VALUE" for `program`, `packages`, each `data` and `set`, and for `env` if the packages chose it. The
- * list is for strings_free. The verb adds --env, --param and the arguments. */
+/* Returns "NAME=VALUE" for `program`, `packages`, each `data` and `set`, for `env` if the packages chose it, and
+ * the inherited ones. The list is for strings_free. The verb adds --env, --param and the arguments. */
 char **program_params(const struct sent_program *program);
 
 void program_fini(struct sent_program *program);

@@ -11,8 +11,10 @@
 #include "cli/client/calls.h"
 #include "cli/program/packer.h"
 #include "cli/scratch.h"
+#include "common/str.h"
 #include "common/sys/paths.h"
 
+#define COUNT_OF_OMITTED "left out of the packages: " /* hidden and ignored files, as with --with */
 #define MAKE_ONE "make one with `python3 -m venv .venv` and install the packages there"
 #define OR_A_LIST "or give a requirements.txt, which the fleet builds (`pip list --format=freeze` prints one)"
 
@@ -122,7 +124,8 @@ static enum outcome pack_and_upload(struct cli *cli, const char *prefix, const j
 enum outcome venv_send(struct cli *cli, const json_t *fleet, bool is_dry, struct packages *packages)
 {
     char        *prefix = realpath(packages->path, NULL);
-    json_t      *found = NULL;
+    json_t      *found = NULL, *notice;
+    size_t       i;
     bool         is_stored = false;
     enum outcome o = prefix ? packer_run("inspect", prefix, packages->environment, fleet, &found)
                             : give_up(EXIT_LOCAL, "%s: %s", packages->path, strerror(errno));
@@ -134,8 +137,14 @@ enum outcome venv_send(struct cli *cli, const json_t *fleet, bool is_dry, struct
         json_object_set_new(packages->local, "venv", json_string(prefix));
         json_object_set(packages->local, "editable", json_object_get(found, "editable"));
     }
-    for (size_t i = 0; i < json_array_size(json_object_get(found, "notices")); i++)
-        complain("%s", json_string_value(json_array_get(json_object_get(found, "notices"), i)));
+    packages->left = json_array();
+    json_array_foreach(json_object_get(found, "notices"), i, notice)
+    {
+        if (starts_with(json_string_value(notice), COUNT_OF_OMITTED))
+            complain("%s", json_string_value(notice));
+        else
+            json_array_append(packages->left, notice);
+    }
     if (!o && !is_dry && *packages->id)
         o = call_exists(cli, "packages", packages->id, &is_stored);
     if (!o && !is_dry && !is_stored)

@@ -114,7 +114,7 @@ static enum outcome check_variable(const struct sweep *s, const char *given)
     int name = (int)strcspn(given, "=");
 
     for (struct placeholder p = {0}; given[name] && placeholder_next_in_param(&s->grid, given + name + 1, &p);)
-        if (placeholder_has_value(&p))
+        if (placeholder_has_value(&p) || (p.is_bare && p.len == strlen(given + name + 1)))
             return give_up(EXIT_USAGE,
                            "--set gives all runs the same value, and does not replace %.*s. Start the command with "
                            "`-- env %.*s=%.*s ...`; or, to keep the braces, export the variable and give --set %.*s",
@@ -243,7 +243,7 @@ static enum outcome check_filled(struct sweep *s, int64_t number, json_t *params
     return EXIT_OK;
 }
 
-/* All runs get the same packages: those for the pool of the first. */
+/* All runs get the same packages: those for the pool of the first. A worker that they do not fit fails its job. */
 static void note_for_packages(struct sweep *s, json_t *first)
 {
     const char *name;
@@ -254,10 +254,6 @@ static void note_for_packages(struct sweep *s, json_t *first)
         char *pair = xprintf("%s=%s", name, text_at(value, 0));
 
         packages_note_param(&s->program.packages, pair);
-        if (!strcmp(without_prefix(name), "pool"))
-            complain("all runs get the packages for %s; if the pools differ in Python or processor, start a sweep for "
-                     "each",
-                     pair);
         free(pair);
     }
 }

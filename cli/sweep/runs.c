@@ -48,7 +48,6 @@ enum outcome sweep_print_run(struct sweep *s, int64_t number, const struct comma
 {
     struct buf text = {0};
 
-    sweep_inspect_run(s, number, line);
     if (s->cli->is_json) {
         buf_printf(&text, "{\"index\":%lld,\"values\":%.*s,\"arg\":", (long long)number, (int)line->values.len,
                    line->values.data);

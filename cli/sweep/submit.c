@@ -61,7 +61,6 @@ static enum outcome submit_run(struct sweep *s, int64_t number, const struct com
 {
     enum outcome o = add_job(s, number, line);
 
-    sweep_inspect_run(s, number, line);
     if (o || number > 1)
         return o;
     o = job_batch_flush(&s->batch);

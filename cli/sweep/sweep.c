@@ -12,6 +12,7 @@
 #include "common/str.h"
 
 #define RUNS_UNASKED 1000000
+#define RUNS_SCANNED 10000 /* for what a job lacks; each word costs a stat */
 #define DEFAULT_NAME "sweep"
 
 static const struct option options[] = {
@@ -59,7 +60,7 @@ static enum outcome read_command(struct sweep *s)
     if (!o)
         o = sweep_check_uses(s);
     if (!o)
-        habits_shell_syntax(words, s->word_count);
+        habits_shell_syntax(&s->program.lacks, words, s->word_count);
     return o;
 }
 
@@ -119,11 +120,21 @@ static enum outcome check_size(const struct sweep *s)
     return o;
 }
 
+static enum outcome check_lacks(struct sweep *s)
+{
+    if (!s->reads_stdin && !program_reads_stdin(&s->program))
+        habits_unread_input(&s->program.lacks, "to make its lines a list, add `:::: -` at the end");
+    return preflight_check(s->cli, &s->program, &s->mentions, s->cli->line.program);
+}
+
 static enum outcome send_program(struct sweep *s)
 {
     enum outcome o = program_send(s->cli, &s->program);
-    char       **params = program_params(&s->program);
+    char       **params;
 
+    if (!o)
+        o = check_lacks(s);
+    params = program_params(&s->program);
     for (char **param = params; !o && *param; param++)
         o = job_batch_put_param(s->params, *param) ? EXIT_OK : EXIT_USAGE;
     strings_free(params);
@@ -148,11 +159,18 @@ static void report_detached(const struct sweep *s)
     buf_free(&runs);
 }
 
+static enum outcome scan_run(struct sweep *s, int64_t number, const struct command_line *line)
+{
+    if (number <= RUNS_SCANNED)
+        preflight_scan(&s->program, &s->mentions, (const char *const *)line->words);
+    return sweep_check_values(s, number, line);
+}
+
 static enum outcome check_run(struct sweep *s, int64_t number, const struct command_line *line)
 {
     enum outcome o = sweep_check_params(s, number, line);
 
-    return o ? o : sweep_check_values(s, number, line);
+    return o ? o : scan_run(s, number, line);
 }
 
 static enum outcome check_file(struct sweep *s, int64_t number, const struct command_line *line)
@@ -195,6 +213,8 @@ static enum outcome start(struct sweep *s)
         o = output_read_options(s->cli, &s->output);
     if (!o && s->output.folder)
         o = check_folder(s);
+    if (!o && s->program.is_in_place)
+        o = check_lacks(s);
     if (!o)
         o = s->program.is_in_place ? sweep_vouch(s) : send_program(s);
     if (!o)
@@ -214,13 +234,11 @@ static enum outcome run(struct cli *cli)
 
     s.program.is_dry = is_dry;
     if (!o && is_dry)
-        o = sweep_each_run(&s, sweep_check_values);
+        o = sweep_each_run(&s, scan_run);
     if (!o)
         o = is_dry ? sweep_each_run(&s, sweep_print_run) : start(&s);
-    if (!o) {
-        preflight_warn(cli, &s.program, &s.mentions);
-        sweep_warn_of_unread_input(&s);
-    }
+    if (!o && is_dry)
+        o = check_lacks(&s);
     if (!o && !is_dry && line_has(&cli->line, DETACH))
         report_detached(&s);
     else if (!o && !is_dry)

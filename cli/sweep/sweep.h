@@ -83,13 +83,6 @@ run_fn       sweep_check_params;
 /* Returns s->varying with the current values (owned), or NULL after an error. */
 json_t *sweep_fill_params(const struct sweep *s, int64_t number);
 
-/* ---- warnings.c ---- */
-
-void sweep_warn_of_unread_input(const struct sweep *s);
-
-/* Adds what the run names to s->mentions. */
-void sweep_inspect_run(struct sweep *s, int64_t number, const struct command_line *line);
-
 /* ---- braces.c, uses.c, rows.c: these need the template ---- */
 
 enum outcome sweep_check_braces(const struct sweep *s);

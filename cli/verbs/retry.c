@@ -4,13 +4,13 @@
 #include <string.h>
 
 #include "cli/client/retry_call.h"
-#include "cli/program/send.h"
+#include "cli/program/preflight/preflight.h"
 #include "cli/program/variables.h"
 #include "cli/query.h"
 #include "common/job/in_place.h"
 #include "common/str.h"
 
-enum { WITH = BULK_DRY_RUN + 1, PACKAGES, SET, PARAM };
+enum { WITH = BULK_DRY_RUN + 1, PACKAGES, SET, PARAM, WITHOUT };
 
 static const struct option options[] = {
     BULK_ROWS,
@@ -21,6 +21,7 @@ static const struct option options[] = {
                "a new memory, memory_max, cores, pool, timeout or attempts, as memory=12G or memory={mem}; may be "
                "repeated",
                0, 0, NULL},
+    [WITHOUT] = GO_WITHOUT_ROW,
     {0},
 };
 
@@ -110,6 +111,27 @@ static enum outcome send_only_packages(struct cli *cli, struct sent_program *pro
     return o;
 }
 
+/* The command of one job stands for all. */
+static enum outcome send_checked(struct cli *cli, const json_t *job, struct sent_program *program)
+{
+    const json_t   *args = json_object_get(json_object_get(job, "params"), "arg");
+    const char    **words = xcalloc(json_array_size(args) + 1, sizeof *words);
+    bool            keeps_files = !*program->with && *param_of(job, "program");
+    struct mentions mentions = {};
+    enum outcome    o;
+
+    for (size_t i = 0; i < json_array_size(args); i++)
+        words[i] = json_string_value(json_array_get(args, i));
+    if (*program->with && *program->environment && strcmp(program->environment, IN_PLACE_ENVIRONMENT) != 0)
+        preflight_scan(program, &mentions, words);
+    o = keeps_files ? send_only_packages(cli, program) : program_send(cli, program);
+    if (!o)
+        o = preflight_check_files(&cli->line, program, &mentions);
+    mentions_fini(&mentions);
+    free(words);
+    return o;
+}
+
 /* Sends the files and packages that the options name. *code: as from program_params, also after an error. */
 static enum outcome send_code(struct cli *cli, const char *conditions, json_t *failed, char ***code)
 {
@@ -128,8 +150,7 @@ static enum outcome send_code(struct cli *cli, const char *conditions, json_t *f
     if (!o && *program.with && !program.packages.path)
         recall_packages(job, &program.packages);
     if (!o && change_given(&cli->line, PACKAGES))
-        o = *program.with || !*param_of(job, "program") ? program_send(cli, &program)
-                                                        : send_only_packages(cli, &program);
+        o = send_checked(cli, job, &program);
     *code = program_params(&program);
     program_fini(&program);
     json_decref(job);

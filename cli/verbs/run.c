@@ -57,7 +57,6 @@ static enum outcome submit_sent(struct cli *cli, const struct sent_program *prog
     for (char **param = params; *param; param++)
         job_put_param(t, "run", *param);
     strings_free(params);
-    job_spec_warn(cli, program);
     query_text(&t->path);
     job_set_input(t, input_of(&cli->line, program));
     job_set_output(t, line_text(&cli->line, OUT, NULL));
@@ -77,7 +76,6 @@ static enum outcome submit_in_place(struct cli *cli, const struct sent_program *
     transfer_add_variable(t, seal);
     free(seal);
     job_put_param(t, "run", "env=" IN_PLACE_ENVIRONMENT);
-    job_spec_warn(cli, program);
     job_set_input(t, input);
     job_set_output(t, line_text(&cli->line, OUT, NULL));
     place->may_have_job = true;
@@ -104,8 +102,8 @@ static enum outcome submit(struct cli *cli, struct in_place *place, json_t **job
         o = program_check_stdin(&program, line_text(&cli->line, FILE_OPTION, NULL));
     if (!o)
         o = put_params(&cli->line, &t);
-    if (!o && !program.is_in_place)
-        o = program_send(cli, &program);
+    if (!o)
+        o = job_spec_send(cli, &program, NULL);
     if (!o)
         o = program.is_in_place ? submit_in_place(cli, &program, place, &t, job) : submit_sent(cli, &program, &t, job);
     program_fini(&program);
@@ -154,6 +152,7 @@ const struct verb verb_run = {
         "--with names the files and folders that the program needs; they are sent if the fleet lacks them. A folder's\n"
         "own .gitignore files apply, and for \".\" also those above it. Hidden files are sent only if you name them\n"
         "or Git tracks them. One line counts what is left out.\n"
+        "A job that would lack a file, variable or tool that the command has here is refused, with the remedy.\n"
         "{in} in an argument is the path of the input, {out} that for the result; in a shell line they are quoted.\n"
         "Without {in} the program reads the input from stdin, without {out} the result is what it prints.\n"
         "--collect . also brings back the files that it writes into its working directory.\n"

@@ -14,7 +14,6 @@
 #include "cli/client/job_objects.h"
 #include "cli/client/jobs.h"
 #include "cli/program/job_spec.h"
-#include "cli/program/habits.h"
 #include "cli/query.h"
 #include "common/encoding.h"
 #include "common/str.h"
@@ -248,10 +247,6 @@ static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
 
     if (!o)
         o = job_check_array_output(job, ranges_size(&ranges));
-    if (!o && range && cli->line.program) {
-        habits_sweep_placeholder(cli->line.program, "{index}");
-        habits_unread_input("for a job with each line, use `millrace sweep`");
-    }
     if (!o && line_has(&cli->line, NAME_OPTION)) {
         o = submit_named(cli, job, &ranges);
     } else if (!o) {

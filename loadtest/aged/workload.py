@@ -33,7 +33,7 @@ PROGRAMS = (
     "millrace sweep --name $name --detach --with job.sh -- sh -c 'sh job.sh; seq {1}' ::: 5000 90000\n"
     "millrace wait $name; millrace results $name",
     "millrace sweep --name $name --with job.sh -- sh -c 'sh job.sh >&2; exit {1}' ::: 1 2 || millrace logs $name",
-    "millrace sweep --name $name --with job.sh -- sh -c 'sh fix.sh {1}' ::: 1 2 || cp job.sh fix.sh\n"
+    "millrace sweep --name $name --with job.sh --go-without -- sh -c 'sh fix.sh {1}' ::: 1 2 || cp job.sh fix.sh\n"
     "millrace retry $name --with fix.sh; millrace results --wait $name",
     "millrace sweep --collect out --with job.sh -- sh -c 'sh job.sh > $0-{1}' $name ::: 1 2 3; cat out/*",
     "mkdir in; seq 10 | split -l 1 - in/; millrace map --with job.sh in out -- sh job.sh; cat out/aa*",

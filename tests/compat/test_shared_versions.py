@@ -99,9 +99,9 @@ def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
     desk.sh(f"millrace down && {UP} --share")
     desk.sh("millrace invite ann")
     peek = 'sh -c "test -r $HOME/token; echo \\$?"'
-    desk.sh(f"millrace sweep --name peek --detach -- {peek} {{1}} ::: 1", **ann)
+    desk.sh(f"millrace sweep --name peek --detach --go-without -- {peek} {{1}} ::: 1", **ann)
     eventually(lambda: "lacks a sandbox" in desk.sh("millrace why peek", **ann), 60, every=0.5)
-    assert desk.sh(f"millrace run -- {peek}") == "0\n"
+    assert desk.sh(f"millrace run --go-without -- {peek}") == "0\n"
     with_sandbox.resume()
     assert desk.sh("millrace results peek --wait", **ann) == "1\n"
 

@@ -242,9 +242,8 @@ enum step fit_before_run(struct slot *s)
         return await_probe(s);
     if (abi && strcmp(text_or(here->entry, "abi", abi), abi) != 0) {
         need_set(&s->fit.need, NEED_ABI, abi);
-        fault_set(&why, ERR_PARAM,
-                  PACKAGES_ARE_FOR "%s, and the Python of this worker is %s. Start a worker that has it", abi,
-                  text_of(here->entry, "abi"));
+        fault_set(&why, ERR_PARAM, "%s%s, and the Python of this worker is %s. Start a worker that has it",
+                  is_build(s) ? PACKAGES_ARE_FOR : "the job is tied to ", abi, text_of(here->entry, "abi"));
         return attempt_fail(s, &why);
     }
     return here->is_broken && !s->fit.may_try ? STEP_FIT : STEP_FETCH;

@@ -202,14 +202,34 @@ char *target_value(const char *target, const char *name, int index)
     return NULL;
 }
 
+char **target_words(const char *target)
+{
+    char **words = NULL;
+
+    for (int i = 0; !i || words[i - 1]; i++) {
+        words = xrealloc(words, ((size_t)i + 1) * sizeof *words);
+        words[i] = target_value(target, "arg", i);
+    }
+    return words;
+}
+
 char *target_split_variables(const char *request, char *const *variables, void (*each)(void *ctx, const char *pair),
                              void *ctx)
 {
-    char *value, *unnamed, *rest;
+    struct buf all = {};
+    char      *value, *unnamed, *rest;
 
     if (!target_is_of_kind(request, "run")) /* a listed command may have a parameter called variable */
         return xstrdup(request);
-    for (int i = 0; (value = target_value(request, "set", i)); i++) { /* from --param set=NAME=VALUE */
+    rest = target_without(request, TARGET_INHERITED);
+    buf_text(&all, rest);
+    free(rest);
+    for (int i = 0; (value = target_value(request, TARGET_INHERITED, i)); i++) {
+        (void)!query_put_pair(&all, value);
+        free(value);
+    }
+    request = query_text(&all);
+    for (int i = 0; (value = target_value(request, "set", i)); i++) { /* also from --param set=NAME=VALUE */
         each(ctx, value);
         free(value);
     }
@@ -222,6 +242,7 @@ char *target_split_variables(const char *request, char *const *variables, void (
     unnamed = target_without(request, "variable");
     rest = target_without(unnamed, "set");
     free(unnamed);
+    buf_free(&all);
     return rest;
 }
 
@@ -252,7 +273,7 @@ void target_put_words(const char *target, struct buf *out)
         } else if (is_run && is_named(at, "variable")) {
             buf_text(out, " --set");
             put_word(at + strlen("variable="), len - strlen("variable="), out);
-        } else if (!is_run || !is_named(at, "program")) {
+        } else if (!is_run || !(is_named(at, "program") || is_named(at, TARGET_INHERITED))) {
             buf_text(out, " --param");
             put_word(at, len, out);
         }

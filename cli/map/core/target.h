@@ -65,4 +65,10 @@ bool target_has_pictures(const char *target); /* the files are images, and the o
 /* The content type of the results, as far as the target tells; "": as the file's. */
 const char *target_result_type(const char *target);
 
+/* Returns the words of a program's command, for strings_free. */
+char **target_words(const char *target);
+
+/* Each value of this is a parameter, NAME=VALUE, that the client has added unasked. target_split_variables sends it. */
+#define TARGET_INHERITED "inherited"
+
 #endif

@@ -10,10 +10,12 @@
 #include "cli/program/job_spec.h"
 #include "cli/program/pack.h"
 #include "cli/program/package_list.h"
-#include "cli/program/habits.h"
+#include "cli/program/preflight/preflight.h"
 #include "cli/query.h"
+#include "common/sys/environment.h"
 
 #define OLD_PROGRAM "the program is used as it was sent before"
+#define PLACEHOLDERS "{in} or {out}"
 #define HOW_TO_SEND "add --with PATH to send changed files"
 
 /* Describes a path for which access(F_OK) has failed with this error. */
@@ -99,9 +101,26 @@ static char *complete(char *command, const struct sent_program *program)
         query_put(&target, "variable", "");
         buf_append(&target, *pair, strcspn(*pair, "="));
     }
+    for (char *const *pair = program->inherited; pair && *pair; pair++)
+        query_put(&target, TARGET_INHERITED, *pair);
     free(start);
     free(command);
     return buf_detach(&target);
+}
+
+/* An unchanged run keeps its zone, locale and Python, wherever it continues. *target is replaced. */
+static bool keep_if_unchanged(char **target, const char *earlier)
+{
+    char *own[] = {target_without(*target, TARGET_INHERITED), target_without(earlier, TARGET_INHERITED)};
+    bool  is_same = !strcmp(own[0], own[1]);
+
+    if (is_same) {
+        free(*target);
+        *target = xstrdup(earlier);
+    }
+    free(own[0]);
+    free(own[1]);
+    return is_same;
 }
 
 bool map_is_same_command(const char *a, const char *b)
@@ -112,6 +131,7 @@ bool map_is_same_command(const char *a, const char *b)
 
     for (int i = 0; i < 2; i++) {
         rest[i] = remove_param(remove_param(remove_param(rest[i], "data"), "packages"), "variable");
+        rest[i] = remove_param(rest[i], TARGET_INHERITED);
         if (packages[0] || packages[1]) /* they choose the environment */
             rest[i] = remove_param(rest[i], "env");
     }
@@ -200,11 +220,30 @@ static void note_earlier_needs(const char *target, struct packages *packages)
     }
 }
 
+/* The parameter `set` of the earlier command line stays, and counts for the check like --set. */
+static enum outcome check_changed(struct cli *cli, struct sent_program *program, const char *earlier,
+                                  const struct mentions *mentions, char *const *words)
+{
+    char       **given = program->variables, *pair;
+    enum outcome outcome;
+
+    program->variables = NULL;
+    for (char **own = given; *own; own++)
+        environment_put(&program->variables, xstrdup(*own));
+    for (int i = 0; (pair = target_value(earlier, "set", i)); i++)
+        environment_put(&program->variables, pair);
+    outcome = preflight_check(cli, program, mentions, (const char *const *)words);
+    strings_free(program->variables);
+    program->variables = given;
+    return outcome;
+}
+
 static enum outcome send_earlier(struct cli *cli, struct map_options *o, const struct state *st, const char *packages)
 {
     struct sent_program *program = &o->program;
     char                *lines = xstrdup(st->sources.files), *environment = target_value(st->target, "env", 0);
-    char                *command;
+    char                *command, **words = target_words(st->target);
+    struct mentions      mentions = {};
     enum outcome         outcome = EXIT_OK;
 
     program->environment = environment;
@@ -215,11 +254,22 @@ static enum outcome send_earlier(struct cli *cli, struct map_options *o, const s
         program->with = find_earlier_paths(lines);
     }
     if (program->with)
+        preflight_scan(program, &mentions, (const char *const *)words);
+    if (program->with)
         outcome = program_send(cli, program);
     else if (program->packages.path)
         outcome = packages_send(cli, environment, o->is_dry, &program->packages);
-    command = target_without(st->target, "variable");
-    o->target = complete(program->packages.path ? remove_param(command, "packages") : command, program);
+    command = remove_param(target_without(st->target, "variable"), TARGET_INHERITED);
+    command = program->packages.path ? remove_param(command, "packages") : command;
+    o->target = complete(xstrdup(command), program);
+    if (!outcome && !keep_if_unchanged(&o->target, st->target)) {
+        outcome = check_changed(cli, program, st->target, &mentions, words);
+        free(o->target);
+        o->target = complete(xstrdup(command), program);
+    }
+    mentions_fini(&mentions);
+    strings_free(words);
+    free(command);
     program->environment = NULL;
     free(environment);
     free(lines);
@@ -251,7 +301,7 @@ static enum outcome send_with_earlier_packages(struct cli *cli, struct sent_prog
     find_earlier_packages(st->sources.packages, packages, &program->packages);
     program_use_venv(&cli->line, program->packages.path);
     program->environment = given ? given : earlier;
-    outcome = program_send(cli, program);
+    outcome = job_spec_send(cli, program, PLACEHOLDERS);
     program->environment = given;
     if (program->packages.environment)
         free(earlier);
@@ -266,18 +316,16 @@ static enum outcome send_given(struct cli *cli, struct map_options *o, const str
     struct sent_program *program = &o->program;
     char                *command = map_options_command(&cli->line);
     bool                 keeps_packages = packages && !program->packages.path && !has_packages(command);
-    enum outcome         outcome =
-        keeps_packages ? send_with_earlier_packages(cli, program, st, packages) : program_send(cli, program);
+    enum outcome         outcome = keeps_packages ? send_with_earlier_packages(cli, program, st, packages)
+                                                  : job_spec_send(cli, program, PLACEHOLDERS);
 
-    if (!outcome) {
-        job_spec_warn(cli, program);
-        habits_sweep_placeholder(cli->line.program, "{in} or {out}");
-    }
     free(command); /* its first word may have changed */
     sources->files = *program->id ? join_files(program->with) : xstrdup("");
     if (!keeps_packages)
         sources->packages = absolute_path(program->packages.path);
     o->target = complete(map_options_command(&cli->line), program);
+    if (st->target)
+        keep_if_unchanged(&o->target, st->target);
     return outcome;
 }
 

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* checks.h - the checks behind preflight_warn, and what they share. */
+/* checks.h - the checks behind preflight_check, and what they share. */
 #ifndef MILLRACE_CLI_PREFLIGHT_CHECKS_H
 #define MILLRACE_CLI_PREFLIGHT_CHECKS_H
 
@@ -11,11 +11,12 @@
 
 /* All is borrowed. */
 struct preflight {
-    const struct line         *line;
-    const struct sent_program *program;
-    const struct mentions     *mentions;
-    const json_t              *environment; /* the job's entry of GET /environments, or NULL */
-    const char                *or_in_place; /* "run with --in-place, or ", to start a remedy; "" if that is no choice */
+    const struct line     *line;
+    const char *const     *words; /* the command, with the lists of a sweep */
+    struct sent_program   *program;
+    struct lacks          *lacks; /* of the program */
+    const struct mentions *mentions;
+    const json_t          *environment; /* the job's entry of GET /environments, or NULL */
 };
 
 /* True if the line has this option of the verb. */
@@ -27,8 +28,11 @@ bool preflight_has_param(const struct preflight *p, const char *start);
 /* True if --set or the operator gives jobs this variable. */
 bool preflight_is_set(const struct preflight *p, const char *name);
 
-/* True if the command or one of its scripts contains the text. */
+/* True if the command or one of its scripts has the text as whole words, outside a comment. */
 bool preflight_has_text(const struct preflight *p, const char *text);
+
+/* The same for any of the starts, which commas separate, with the end after it. */
+bool preflight_has_any(const struct preflight *p, const char *starts, const char *end);
 
 /* True if the command or one of its scripts runs one of the tools, which are patterns of names_match. */
 bool preflight_runs(const struct preflight *p, const char *tools);
@@ -36,20 +40,15 @@ bool preflight_runs(const struct preflight *p, const char *tools);
 /* batch.c */
 bool is_batch_variable(const char *name);
 void check_batch_variables(const struct preflight *p);
-void check_batch_limits(const struct preflight *p);
 
 /* unsent.c. unsent_other_name returns the end of a local path under which that file is sent, or NULL. */
 const char *unsent_other_name(const struct sent_program *program, const char *path);
 void        check_unsent(const struct preflight *p);
 
-/* data_times.c */
-void check_data_times(const struct preflight *p);
-
 /* The others need p->environment. */
 
 /* exported.c */
 void check_variables(const struct preflight *p);
-void check_locale(const struct preflight *p);
 
 /* tools.c */
 void check_functions(const struct preflight *p);

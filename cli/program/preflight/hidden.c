@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* hidden.c - warns of paths that lead somewhere on this machine, and that a job's sandbox does not show. */
+/* hidden.c - finds paths that lead somewhere on this machine, and that a job's sandbox does not show. */
 #include "cli/program/preflight/checks.h"
 
 #include <fnmatch.h>
+#include <glob.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -113,18 +114,24 @@ static char *existing_start(const char *text)
     return path;
 }
 
-/* rest: what follows the existing start. Scripts often have such a path as a default from another machine. */
-static bool is_in_missing_folder(const char *rest)
+/* True if the text is a path, or the start of one, as the prefix of an index is. Scripts often have a path of another
+ * machine as a default. */
+static bool leads_somewhere(const char *text)
 {
-    rest += strspn(rest, "/.");
-    return rest[strcspn(rest, "/" PATTERN_STARTS)] == '/';
+    char  *pattern = xprintf("%.*s*", (int)strcspn(text, PATTERN_STARTS), text);
+    glob_t matches = {};
+    bool   is_found = exists(text) || !glob(pattern, GLOB_TILDE | GLOB_NOSORT, NULL, &matches);
+
+    globfree(&matches);
+    free(pattern);
+    return is_found;
 }
 
 /* Returns (owned) the part of a path to report, or NULL. A job's home is empty, and is not collected. */
 static char *hidden_part(const struct preflight *p, const char *text, bool is_created)
 {
     char *start = existing_start(text);
-    bool  is_used = is_created || !is_in_missing_folder(text + strlen(start));
+    bool  is_used = is_created || leads_somewhere(text);
 
     if (is_used && (*start == '/' ? is_hidden(p, start) : start[strspn(start, "~./")]))
         return start;
@@ -209,9 +216,10 @@ void check_paths(const struct preflight *p)
         if (count++ <= SHOWN_MAX)
             names_append(&paths, count > SHOWN_MAX ? "..." : path);
     if (paths.len)
-        complain("a job's sandbox does not show %s; %ssend the data with --with, and write paths below the working "
-                 "directory",
-                 paths.data, p->or_in_place);
+        lacks_add(p->lacks, MENDED_IN_PLACE,
+                  "a job's sandbox does not show %s; send the data with --with, and write paths below the working "
+                  "directory",
+                  paths.data);
     buf_free(&paths);
     json_decref(found);
 }

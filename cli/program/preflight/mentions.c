@@ -55,6 +55,8 @@ static bool read_script(struct scan s, const char *path, scan_fn *language)
         if (!language)
             language = starts_with(text.data, "#!") ? scan_first_line(s, text.data) : scan_shell;
         language(s, text.data);
+    } else {
+        s.found->has_run_program = true;
     }
     buf_free(&text);
     return true;
@@ -62,9 +64,10 @@ static bool read_script(struct scan s, const char *path, scan_fn *language)
 
 bool scan_file(struct scan s, const char *path, scan_fn *language)
 {
-    if (names_match("/usr/* /bin/* /dev/* /proc/*", path))
-        return !access(path, F_OK);
-    return names_has(s.found->scripts, path) || read_script(s, path, language);
+    bool is_skipped = names_match("/usr/* /bin/* /dev/* /proc/*", path) || names_has(s.found->scripts, path);
+
+    s.found->has_run_program |= is_skipped && *path != '/';
+    return is_skipped ? !access(path, F_OK) : read_script(s, path, language);
 }
 
 const char *scan_read(struct scan s, const char *name, size_t len, bool is_optional)
@@ -75,19 +78,11 @@ const char *scan_read(struct scan s, const char *name, size_t len, bool is_optio
     if (len && !value)
         names_add(&s.found->read, key);
     if (is_optional)
-        scan_optional(s, name, len);
+        names_add(&s.found->optional, key);
     free(key);
     if (value)
         return value;
     return span_is(name, len, "HOME") ? "~" : MENTIONS_UNKNOWN;
-}
-
-void scan_optional(struct scan s, const char *name, size_t len)
-{
-    char *key = xmemdup(name, len);
-
-    names_add(&s.found->optional, key);
-    free(key);
 }
 
 void scan_assign(struct scan s, const char *name, size_t len, const char *value)
@@ -119,8 +114,8 @@ void scan_paths(struct scan s, const char *word, bool is_created)
 void mentions_add(struct mentions *m, const char *const *words)
 {
     json_object_clear(m->written);
+    json_object_del(m->assigned, SCAN_FOLDER);
     m->has_run_program = false;
-    scan_files_of_command((struct scan){.found = m}, words);
     scan_command((struct scan){.found = m}, words);
 }
 

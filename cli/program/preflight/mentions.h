@@ -27,11 +27,10 @@ struct mentions {
     json_t *paths;          /* starting with /, ~/ or ../, with the PATH_* flags of all their uses */
     json_t *files;          /* that exist on this machine, with the FILE_* flags of all their uses */
     json_t *scripts;        /* files that are run, with their texts */
+    json_t *written;        /* the names of outputs so far */
     size_t  expanded_bytes; /* of the values that have replaced variables */
 
-    /* Of the command that is being added. */
-    json_t *written;         /* names that its shell line has written so far */
-    bool    has_run_program; /* one that may have made any file */
+    bool has_run_program; /* the command that is being added has run one that may have made any file */
 };
 
 /* words ends with NULL. Reads each script only once. */

@@ -22,6 +22,13 @@ void names_put(json_t **set, const char *name, json_t *value)
 
 void names_add(json_t **set, const char *name) { names_put(set, name, json_true()); }
 
+void names_add_span(json_t **set, const char *name, size_t len)
+{
+    if (!*set)
+        *set = json_object();
+    json_object_setn_new_nocheck(*set, name, len, json_true());
+}
+
 bool names_has(const json_t *set, const char *name) { return json_object_get(set, name); }
 
 const char *names_at(const json_t *array, size_t i)
@@ -45,6 +52,14 @@ bool names_occur(const char *parts, const char *text)
         if (memmem(text, strlen(text), parts, len))
             return true;
     return false;
+}
+
+const char *names_find_word(const char *text, const char *word)
+{
+    for (const char *at = text; *word && (at = strstr(at, word)); at++)
+        if ((at == text || !isalnum((unsigned char)at[-1])) && !isalnum((unsigned char)at[strlen(word)]))
+            return at;
+    return NULL;
 }
 
 void names_append(struct buf *list, const char *name) { buf_printf(list, "%s%s", list->len ? ", " : "", name); }

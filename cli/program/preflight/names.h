@@ -17,6 +17,7 @@ const char *names_after(json_t *set, const char *name);
 /* Creates the set if it is NULL. value is taken. Names need not be UTF-8. */
 void names_put(json_t **set, const char *name, json_t *value);
 void names_add(json_t **set, const char *name);
+void names_add_span(json_t **set, const char *name, size_t len);
 bool names_has(const json_t *set, const char *name);
 
 /* The text at that position of an array, or "". */
@@ -27,6 +28,9 @@ bool names_match(const char *patterns, const char *name);
 
 /* True if the text contains one of the parts, which are separated by blanks. */
 bool names_occur(const char *parts, const char *text);
+
+/* Returns the first place of the word in the text that has no letter or digit on either side, or NULL. */
+const char *names_find_word(const char *text, const char *word);
 
 /* Appends to a list for a message: "a, b". */
 void names_append(struct buf *list, const char *name);

@@ -4,22 +4,16 @@
 
 #include <stdlib.h>
 
-#include "cli/client/diagnosis.h"
+#include "cli/client/http.h"
+#include "cli/program/inherit.h"
+#include "cli/program/sbatch.h"
+#include "cli/query.h"
 #include "common/member.h"
 #include "common/str.h"
 
-/* -1 if the verb has no such option. */
-static int find_option(const struct line *line, const char *name)
-{
-    for (int i = 0; line->verb->options[i].name; i++)
-        if (!strcmp(line->verb->options[i].name, name))
-            return i;
-    return -1;
-}
-
 bool preflight_has_option(const struct preflight *p, const char *name)
 {
-    return line_has(p->line, find_option(p->line, name));
+    return line_has(p->line, line_option_named(p->line, name));
 }
 
 static bool is_param(const char *pair, const char *start)
@@ -32,7 +26,7 @@ bool preflight_has_param(const struct preflight *p, const char *start)
     const struct line *line = p->line;
     const char        *pair;
 
-    for (int at = 0; (pair = line_next(line, find_option(line, "param"), &at));)
+    for (int at = 0; (pair = line_next(line, line_option_named(line, "param"), &at));)
         if (is_param(pair, start))
             return true;
     for (int i = 0; i < line->operand_count; i++)
@@ -55,15 +49,44 @@ bool preflight_is_set(const struct preflight *p, const char *name)
     return is_set;
 }
 
+static bool has_outside_comments(const char *script, const char *text)
+{
+    for (const char *at = script; (at = names_find_word(at, text)); at += strlen(text)) {
+        const char *before = at;
+
+        while (before > script && before[-1] != '\n' &&
+               !(before[-1] == '#' && (before - 1 == script || strchr(" \t\n", before[-2]))))
+            before--;
+        if (before == script || before[-1] == '\n')
+            return true;
+    }
+    return false;
+}
+
 bool preflight_has_text(const struct preflight *p, const char *text)
 {
-    for (const char *const *word = p->line->program; *word; word++)
-        if (strstr(*word, text))
+    for (const char *const *word = p->words; *word; word++)
+        if (names_find_word(*word, text))
             return true;
     NAMES_EACH (script, p->mentions->scripts)
-        if (strstr(text_of(p->mentions->scripts, script), text))
+        if (has_outside_comments(text_of(p->mentions->scripts, script), text))
             return true;
     return false;
+}
+
+bool preflight_has_any(const struct preflight *p, const char *starts, const char *end)
+{
+    char *copy = xstrdup(starts), *rest = copy;
+    bool  has = false;
+
+    for (const char *start; !has && (start = strsep(&rest, ","));) {
+        char *text = xprintf("%s%s", start, end);
+
+        has = preflight_has_text(p, text);
+        free(text);
+    }
+    free(copy);
+    return has;
 }
 
 bool preflight_runs(const struct preflight *p, const char *tools)
@@ -74,61 +97,92 @@ bool preflight_runs(const struct preflight *p, const char *tools)
     return false;
 }
 
-/* Asks only once, so that a gateway that is away does not cost the user's patience twice. Owned, or NULL. */
-static json_t *ask_environment(struct cli *cli, const char *name)
+void preflight_scan(struct sent_program *program, struct mentions *mentions, const char *const *words)
 {
-    struct patience before = cli->patience;
-    json_t         *environment;
+    bool   is_first = !mentions->tools;
+    size_t scripts = json_object_size(mentions->scripts);
 
-    cli->patience.fixed_ms = 0;
-    environment = diagnose_environment(cli, name);
-    cli->patience.fixed_ms = before.fixed_ms;
-    cli->patience.has_run_out = before.has_run_out;
-    return environment;
+    mentions_add(mentions, words);
+    if (is_first || scripts < json_object_size(mentions->scripts))
+        program->files.needs_times |= preflight_has_any(&(struct preflight){.words = words, .mentions = mentions},
+                                                        "-nt,-ot,-newer,getmtime,st_mtime,file.mtime,$mtime", "");
 }
 
-/* The results of a single job cannot differ from each other, and packages tie jobs to one version. */
-static bool may_mix_pythons(const struct preflight *p)
+/* *all is owned: the environments of the jobs' pool. It is NULL after a refusal, which the submit will repeat. */
+static enum outcome ask_environments(struct cli *cli, const struct packages *packages, json_t **all)
 {
-    const char *extension = strrchr(*p->line->program, '.');
+    struct transfer t;
+    const char     *name;
+    json_t         *value;
+    enum outcome    o;
 
-    return (names_match("sweep map", p->line->verb->name) || preflight_has_option(p, "array")) &&
-           !p->program->packages.path && !preflight_has_param(p, "packages=") &&
-           (preflight_runs(p, PYTHON_TOOLS) || (extension && !strcmp(extension, ".py")));
+    transfer_init(&t, "GET", "/environments");
+    json_object_foreach(packages->needs, name, value)
+    {
+        if (!strchr(json_string_value(value), '{'))
+            query_put(&t.path, name, json_string_value(value));
+    }
+    query_text(&t.path);
+    *all = http_do(cli->http, &t) ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    o = t.outcome && t.outcome != EXIT_REFUSED ? give_up(t.outcome, "%s", t.reason) : EXIT_OK;
+    transfer_free(&t);
+    return o;
 }
 
-/* The environment of a shell reports no Python, so the default one stands in for the workers' own. */
-static void check_pythons(struct cli *cli, const struct preflight *p)
+/* name NULL: the first that the key may use. Only for those does the gateway tell what their jobs have. */
+static const json_t *find_environment(const json_t *all, const char *name)
 {
-    bool    is_python = json_object_get(json_object_get(p->environment, "versions"), "python");
-    json_t *other = is_python ? NULL : ask_environment(cli, NULL);
+    const json_t *list = json_object_get(all, "environments");
 
-    diagnose_pythons(other ? other : p->environment);
-    json_decref(other);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        if (json_object_get(json_array_get(list, i), "folders") &&
+            (!name || !strcmp(text_of(json_array_get(list, i), "name"), name)))
+            return json_array_get(list, i);
+    return NULL;
 }
 
-void preflight_warn(struct cli *cli, const struct sent_program *program, const struct mentions *mentions)
+/* Each pool has its own Python. */
+static bool has_several_runs_in_one_pool(const struct preflight *p, const json_t *all)
 {
-    bool        has_names = mentions->tools || mentions->read || mentions->paths;
-    const char *name = program->environment ? program->environment : program->packages.environment;
-    json_t     *environment = !has_names || program->is_dry || program->is_in_place ? NULL : ask_environment(cli, name);
-    bool        has_choice = !program->is_in_place && find_option(&cli->line, "in-place") >= 0;
-    struct preflight p = {&cli->line, program, mentions, environment, has_choice ? "run with --in-place, or " : ""};
+    NAMES_EACH (need, p->program->packages.needs)
+        if (json_object_get(all, "pool") && strchr(text_of(p->program->packages.needs, need), '{'))
+            return false;
+    return names_match("sweep map", p->line->verb->name) || preflight_has_option(p, "array");
+}
 
+enum outcome preflight_check(struct cli *cli, struct sent_program *program, const struct mentions *mentions,
+                             const char *const *words)
+{
+    const char      *name = program->environment ? program->environment : program->packages.environment;
+    json_t          *all = NULL;
+    struct preflight p = {&cli->line, words, program, &program->lacks, mentions, NULL};
+    enum outcome     o =
+        program->is_dry || program->is_in_place ? EXIT_OK : ask_environments(cli, &program->packages, &all);
+
+    if (o)
+        return o;
+    p.environment = find_environment(all, name);
     check_unsent(&p);
-    check_batch_limits(&p);
+    sbatch_warn_of_limits(&p);
     check_batch_variables(&p);
-    if (environment && may_mix_pythons(&p))
-        check_pythons(cli, &p);
-    if (json_object_get(environment, "folders")) { /* a gateway of 0.4.0 does not tell what the operator has added */
+    if (p.environment) {
         check_variables(&p);
-        check_locale(&p);
         check_functions(&p);
         check_tools(&p);
         check_startup_files(&p);
         check_git(&p);
         check_paths(&p);
-        check_data_times(&p);
+        inherit_zone_and_locale(&p);
+        if (has_several_runs_in_one_pool(&p, all))
+            inherit_python(&p, find_environment(all, NULL));
     }
-    json_decref(environment);
+    json_decref(all);
+    return lacks_refuse(p.lacks, p.line, program->is_dry);
+}
+
+enum outcome preflight_check_files(const struct line *line, struct sent_program *program,
+                                   const struct mentions *mentions)
+{
+    check_unsent(&(struct preflight){.line = line, .program = program, .lacks = &program->lacks, .mentions = mentions});
+    return lacks_refuse(&program->lacks, line, false);
 }

@@ -18,9 +18,10 @@ struct scan {
     bool             is_in_script;     /* and not in the command's own words or shell line */
     const char      *script;           /* borrowed: the path of the file that is scanned, or NULL */
     bool             knows_its_folder; /* that script may look for files beside itself */
+    bool             is_imported;      /* it is a module of Python */
 };
 
-enum file_use { USE_NAMES, USE_READS, USE_WRITES };
+enum file_use { USE_NAMES, USE_PRINTS, USE_READS, USE_TESTS, USE_MAY_WRITE, USE_WRITES };
 
 typedef void scan_fn(struct scan s, const char *text);
 
@@ -39,23 +40,17 @@ bool scan_file(struct scan s, const char *path, scan_fn *language);
 
 /* name has len bytes. scan_read returns the assigned value, borrowed until the next assignment, or a stand-in. */
 const char *scan_read(struct scan s, const char *name, size_t len, bool is_optional);
-void        scan_optional(struct scan s, const char *name, size_t len);
 void        scan_assign(struct scan s, const char *name, size_t len, const char *value);
 
 /* Notes the paths that leave the working directory, in a word such as /a, ../a, -I/a or --in=/a,/b. */
 void scan_paths(struct scan s, const char *word, bool is_created);
 
-/* scan_files.c. The first three note the files of the command line: those among its own words, in word i of a command
- * in its shell line, and in other text of that line. In a script they note nothing. */
-void scan_files_of_command(struct scan s, const char *const *words);
-void scan_files_of_word(struct scan s, const char *const *words, size_t i);
-void scan_files_of_text(struct scan s, const char *text, bool is_written);
-
-/* For a name in a script, which may start with MENTIONS_UNKNOWN and a slash. Outside a script, nothing is noted. */
+/* scan_files.c. A name may start with MENTIONS_UNKNOWN and a slash, and may be a pattern. */
 bool scan_is_local_file(struct scan s, const char *name);
 void scan_file_use(struct scan s, const char *name, enum file_use use);
 
 /* scan_code_files.c. code starts with a line end and has no comments; text is that of one of its string literals. */
+bool scan_may_make_files(const char *code);
 void scan_files_of_code(struct scan s, const char *code, const char *text);
 
 #endif

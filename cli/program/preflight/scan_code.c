@@ -17,7 +17,8 @@ static const char *const command_runners[] = {"system(", "system2(",      "syste
                                               "run(",    "check_output(", "getoutput(", "execSync(", "call(",
                                               "pipe(",   "expandvars(",   NULL};
 static const char *const home_joiners[] = {"home() /", "home()/", "(\"~\"),", "('~'),", NULL};
-static const char *const text_joiners[] = {"+", ".", "split(", "strip(", "swith(", "replace(", "sub(", "==", NULL};
+static const char *const text_joiners[] = {"+",    ".",  "split(", "strip(", "swith(", "replace(",
+                                           "sub(", "==", "print(", "help=",  NULL};
 
 /* True if the code so far ends with one of the texts, apart from a string's prefix and the start of a list. */
 static bool follows(const struct buf *code, const char *const *texts)
@@ -106,9 +107,10 @@ static char *scan_strings(struct scan s, const char *at, json_t **strings)
     return buf_detach(&code);
 }
 
-/* at: after one of variable_readers. Returns false if the name is computed. */
-static bool scan_variable(struct scan s, const char *reader, const char *at)
+/* at: after one of variable_readers, in code. Returns false if the name is computed. */
+static bool scan_variable(struct scan s, const char *code, const char *reader, const char *at)
 {
+    const char *start = (const char *)memrchr(code, '\n', (size_t)(at - code)) + 1;
     const char *name = at + strspn(at, SPACE "\"'");
     size_t      len = names_length(name);
     const char *after = name + len + strspn(name + len, "\"']} ");
@@ -119,28 +121,64 @@ static bool scan_variable(struct scan s, const char *reader, const char *at)
         scan_assign(s, name, len, MENTIONS_UNKNOWN);
     else
         scan_read(s, name, len, *after == ',' || strstr(reader, ".get") || names_match("||* //*", after));
+    if (memmem(start, strcspn(start, "\n"), "argv", strlen("argv")))
+        names_add_span(&s.found->from_argument, name, len);
     return true;
+}
+
+/* Python finds the modules beside its script. */
+static void scan_import(struct scan s, const char *module)
+{
+    const char *script = s.script ? s.script : "";
+    size_t      folder = (size_t)(basename(script) - script);
+
+    s.knows_its_folder = s.is_imported = true;
+    for (const char *const *ending = (const char *const[]){".py", "/__init__.py", NULL}; *ending; ending++) {
+        char *name = xprintf(MENTIONS_UNKNOWN "/%.*s%s", (int)names_length(module), module, *ending);
+        char *path = xprintf("%.*s%s", (int)folder, script, name + 2);
+
+        if (names_length(module) && !names_has(s.found->scripts, path) && scan_file(s, path, scan_code))
+            scan_file_use(s, name, USE_TESTS);
+        free(name);
+        free(path);
+    }
+}
+
+static void scan_imports(struct scan s, const char *code)
+{
+    for (const char *at = code; (at = strpbrk(at, "\n;"));) {
+        at += strspn(at, SPACE ";");
+        if (starts_with(at, "from "))
+            scan_import(s, at + strlen("from "));
+        else if (starts_with(at, "import "))
+            for (at += strlen("import"); *at == ' ' || *at == ','; at += strcspn(at, ",\n;"))
+                scan_import(s, at += strspn(at, ", "));
+    }
 }
 
 void scan_code(struct scan s, const char *text)
 {
     json_t *strings = NULL;
     bool    computes_names = false, had_run_program = s.found->has_run_program;
-    char   *code;
+    char   *own = xstrdup(text), *as_script = s.is_imported ? strstr(own, "\nif __name__") : NULL, *code;
 
+    if (as_script)
+        *as_script = '\0';
     s.is_in_script = true;
-    code = scan_strings(s, text, &strings);
+    code = scan_strings(s, own, &strings);
     s.found->has_run_program = had_run_program; /* each file is judged by its own place in the code */
     NAMES_EACH (string, strings)
         scan_files_of_code(s, code, string);
-    s.found->has_run_program = true;
+    scan_imports(s, code);
+    s.found->has_run_program |= scan_may_make_files(code);
     for (const char *at = code; *at; at++)
         for (const char *const *reader = variable_readers; *reader; reader++)
             if (*at == **reader && starts_with(at, *reader))
-                computes_names |= !scan_variable(s, *reader, at + strlen(*reader));
+                computes_names |= !scan_variable(s, code, *reader, at + strlen(*reader));
     NAMES_EACH (string, strings) /* as in setting("STEPS"), where that function calls getenv */
         if (computes_names && !string[names_length(string)])
             scan_read(s, string, strlen(string), true);
     json_decref(strings);
     free(code);
+    free(own);
 }

@@ -7,8 +7,10 @@
 
 #include "common/str.h"
 
-/* Parts of the names of functions. */
-#define READERS "open exist isfile is_file read load source glob fromtxt"
+/* Parts of the names of functions; PRINTERS has whole names. */
+#define TESTERS "exist isfile is_file isdir is_dir"
+#define READERS "open read load source glob fromtxt listdir scandir iterdir walk files"
+#define PRINTERS "print message cat log info debug warn* stop exit die"
 #define WRITERS "write save dump to_ download remove unlink rmtree rename mkdir makedirs create"
 
 #define PATH_MAKERS "Path join path joinpath str abspath expanduser"
@@ -42,6 +44,10 @@ static enum file_use use_by(const char *function, const char *rest)
     rest += starts_with(rest, "mode=") ? strlen("mode=") : 0;
     if (names_occur(WRITERS, function) || names_match(WRITE_MODES, rest))
         return USE_WRITES;
+    if (names_occur(TESTERS, function))
+        return USE_TESTS;
+    if (names_match(PRINTERS, function))
+        return USE_PRINTS;
     return names_occur(READERS, function) ? USE_READS : USE_NAMES;
 }
 
@@ -118,6 +124,15 @@ static bool is_joined(struct place p)
     return *before == '/';
 }
 
+/* A method such as folder.glob("*") searches a folder that is not known. */
+static bool is_globbed_here(struct place literal)
+{
+    const char *call = literal.start - strlen("glob(");
+
+    return literal.start - literal.code > (ptrdiff_t)strlen("glob(") && starts_with(call, "glob(") &&
+           (!strchr(".r", call[-1]) || (call - literal.code > 4 && names_match("lob.* Sys.*", call - 4)));
+}
+
 static void scan_literal(struct scan s, const char *text, struct place literal)
 {
     char *path = xprintf("%s%s", is_joined(literal) ? MENTIONS_UNKNOWN "/" : "", text);
@@ -130,6 +145,12 @@ static void scan_literal(struct scan s, const char *text, struct place literal)
     free(path);
 }
 
+bool scan_may_make_files(const char *code)
+{
+    return names_occur(WRITERS " " PROGRAM_STARTERS " 'w \"w 'a' \"a\" file= sink( pdf( png( >\" '>", code) ||
+           strstr(code, "> \"");
+}
+
 /* A plain word, such as a mode, counts only as the first argument. */
 void scan_files_of_code(struct scan s, const char *code, const char *text)
 {
@@ -137,8 +158,12 @@ void scan_files_of_code(struct scan s, const char *code, const char *text)
     bool         is_local = scan_is_local_file(s, text) || scan_is_local_file(s, beside);
     struct place p = {code, code, code + 1};
 
-    for (int uses = 0; is_local && uses < USES_MAX && find_next(&p, text); uses++)
-        if (strchr("\"'", p.start[-1]) && *p.end == p.start[-1] && (strpbrk(text, "./") || p.start[-2] == '('))
-            scan_literal(s, text, (struct place){code, p.start - 1, p.end + 1});
+    for (int uses = 0; is_local && uses < USES_MAX && find_next(&p, text); uses++) {
+        struct place literal = {code, p.start - 1, p.end + 1};
+        bool         is_whole = strchr("\"'", p.start[-1]) && *p.end == p.start[-1];
+
+        if (is_whole && (strchr(text, '*') ? is_globbed_here(literal) : strpbrk(text, "./") || p.start[-2] == '('))
+            scan_literal(s, text, literal);
+    }
     free(beside);
 }

@@ -92,17 +92,14 @@ static void note_argument(struct shell *sh, const char *name, const struct buf *
 {
     size_t      len = (size_t)(sh->at - name);
     const char *other = starts_with(sh->at, ":-$") ? sh->at + strlen(":-$") : "";
-    char       *taker = NULL;
+    json_t    **takers = &sh->scan.found->from_argument;
 
     if (*other == '1')
-        taker = xmemdup(name, len);
+        names_add_span(takers, name, len);
     else if (span_is(name, len, "1") && *other)
-        taker = xmemdup(other, names_length(other));
+        names_add_span(takers, other, names_length(other));
     else if (span_is(name, len, "1") && *sh->at != ':' && word->len && word->data[word->len - 1] == '=')
-        taker = xmemdup(word->data, word->len - 1);
-    if (taker)
-        names_add(&sh->scan.found->from_argument, taker);
-    free(taker);
+        names_add_span(takers, word->data, word->len - 1);
 }
 
 /* After "$" or "${". */
@@ -117,7 +114,7 @@ static void read_variable(struct shell *sh, bool has_braces, struct buf *word)
     has_default = has_braces && names_match(":-* :=* :+* -* =* +*", sh->at);
     note_argument(sh, name, word);
     if (extends_search_path(word, name, len))
-        scan_optional(sh->scan, name, len);
+        names_add_span(&sh->scan.found->optional, name, len);
     else
         value = scan_read(sh->scan, name, len, has_default || is_tested(sh));
     uses_default = has_default && len && !strcmp(value, MENTIONS_UNKNOWN);
@@ -205,7 +202,6 @@ static void read_redirection(struct shell *sh)
     word = read_word(sh);
     if (is_document)
         sh->is_document_quoted = sign + strcspn(sign, "'\"\\") < sh->at;
-    scan_files_of_text(sh->scan, word, memchr(sign, '>', len));
     if (!starts_with(sign, "<<")) {
         scan_paths(sh->scan, word, *sign == '>');
         scan_file_use(sh->scan, word, *sign == '>' ? USE_WRITES : USE_READS);
@@ -235,8 +231,6 @@ static void read_document(struct shell *sh)
     }
     if (sh->document_language && text.len)
         sh->document_language(sh->scan, text.data);
-    if (text.len)
-        scan_files_of_text(sh->scan, text.data, false);
     buf_free(&text);
     free(sh->document_end);
     sh->document_end = NULL;
@@ -273,7 +267,7 @@ static void read_array(struct shell *sh)
 
         if (!is_comment) {
             scan_paths(sh->scan, word, false);
-            scan_files_of_text(sh->scan, word, false);
+            scan_file_use(sh->scan, word, USE_NAMES);
         }
         free(word);
     }
@@ -287,7 +281,6 @@ static void add_word(struct shell *sh)
     if (sh->count == WORDS_MAX)
         free(sh->words[--sh->count]);
     sh->words[sh->count++] = word;
-    scan_files_of_word(sh->scan, (const char *const *)sh->words, sh->count - 1);
     if (skip(sh, "()") || skip(sh, " ()") || (sh->count == 2 && !strcmp(*sh->words, "function"))) {
         names_add(&sh->scan.found->functions, word);
         drop_words(sh);

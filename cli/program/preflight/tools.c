@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* tools.c - warns of commands that mean something else in a job: exported functions, programs that the user's PATH
+/* tools.c - finds commands that mean something else in a job: exported functions, programs that the user's PATH
  * finds elsewhere, programs with a start-up file, and git. The workers are assumed to have this machine's system. */
 #include "cli/program/preflight/checks.h"
 
@@ -26,7 +26,7 @@ static const struct startup_file {
     {".Rprofile", "R Rscript", NULL, ".Rprofile", "--vanilla"},
     {".Renviron", "R Rscript", NULL, ".Renviron", "--vanilla"},
     {".config/matplotlib/matplotlibrc", PYTHONS, "matplotlib", "matplotlibrc", NULL},
-    {".env", PYTHONS, "load_dotenv()", ".env", NULL},
+    {".env", PYTHONS, "load_dotenv", ".env", NULL},
     {".octaverc", "octave*", NULL, ".octaverc", "--norc"},
     {".ncbirc", "blastn blastp blastx tblastn tblastx", NULL, ".ncbirc", NULL},
     {".latexmkrc", "latexmk", NULL, ".latexmkrc", "-norc"},
@@ -55,9 +55,9 @@ void check_functions(const struct preflight *p)
         if (is_exported_function(tool) && !names_has(p->mentions->functions, tool))
             names_append(&names, tool);
     if (names.len)
-        complain("a job does not get the exported shell function %s; %s%s", names.data, p->or_in_place,
-                 names_has(p->mentions->tools, "module") ? "use only tools of the workers' system"
-                                                         : "define it in the script");
+        lacks_add(p->lacks, MENDED_IN_PLACE, "a job does not get the exported shell function %s; %s", names.data,
+                  names_has(p->mentions->tools, "module") ? "use only tools of the workers' system"
+                                                          : "define it in the script");
     buf_free(&names);
 }
 
@@ -187,10 +187,23 @@ static char *find_other(const struct preflight *p, const char *tool)
     return own;
 }
 
+/* Sends the user's virtual environment, or else chooses the fleet's Python. Returns false for any other tool. */
+static bool mend_python(const struct preflight *p, const char *tool, const char *own)
+{
+    const char *bin = is_in_venv(own) ? strstr(own, "/bin/") : NULL;
+    char       *venv = xmemdup(own, bin ? (size_t)(bin - own) : 0);
+    bool        is_python = names_match(PYTHONS, tool);
+
+    if (bin || is_python)
+        lacks_add_option(p->lacks, bin ? "packages" : "env", bin ? venv : text_of(p->environment, "name"));
+    free(venv);
+    return bin || is_python;
+}
+
 void check_tools(const struct preflight *p)
 {
     struct buf programs = {0};
-    bool       is_only_python = true;
+    bool       is_only_python = true, is_mended = true;
 
     NAMES_EACH (tool, p->mentions->tools) {
         bool is_looked_up =
@@ -200,14 +213,16 @@ void check_tools(const struct preflight *p)
         if (own) {
             names_append(&programs, own);
             is_only_python &= names_match(PYTHONS, tool) || is_in_venv(own);
+            is_mended &= mend_python(p, tool, own);
         }
         free(own);
     }
     if (programs.len)
-        complain("your PATH leads to %s, but a job's leads to another program of that name or to none; %s%s",
-                 programs.data, p->or_in_place,
-                 is_only_python ? "bring your packages with --packages, or accept the fleet's Python with --env"
-                                : "have it installed in /usr on the workers, and write that path");
+        lacks_add(p->lacks, is_mended ? MENDED_BY_EITHER : MENDED_IN_PLACE,
+                  "your PATH leads to %s, but a job's leads to another program of that name or to none; %s",
+                  programs.data,
+                  is_only_python ? "bring your packages with --packages, or accept the fleet's Python with --env"
+                                 : "have it installed in /usr on the workers, and write that path");
     buf_free(&programs);
 }
 
@@ -231,27 +246,20 @@ static bool has_content(const char *folder, const char *name)
 
 void check_startup_files(const struct preflight *p)
 {
-    struct buf files = {0}, options = {0};
-    bool       can_send = true;
-
     for (size_t i = 0; i < sizeof startup_files / sizeof *startup_files; i++) {
         const struct startup_file *row = &startup_files[i];
-        char                      *shown;
+        const char                *home = getenv("HOME");
+        char                      *path;
 
         if (!is_read(p, row) || (row->local && program_has(p->program, row->local)) ||
-            !(has_content(".", row->local) || has_content(getenv("HOME"), row->file)))
+            !(has_content(".", row->local) || has_content(home, row->file)))
             continue;
-        shown = has_content(".", row->local) ? xstrdup(row->local) : xprintf("~/%s", row->file);
-        names_append(&files, shown);
-        buf_printf(&options, "%s --with %s", options.len ? "" : "add", shown);
-        can_send &= row->local != NULL;
-        free(shown);
+        path = has_content(".", row->local) ? xstrdup(row->local) : xprintf("%s/%s", home, row->file);
+        lacks_add(p->lacks, row->local ? MENDED_BY_EITHER : MENDED_IN_PLACE, "a job starts without your %s; %s", path,
+                  row->local ? "send it with --with" : "move the settings into the script");
+        lacks_add_option(p->lacks, "with", path);
+        free(path);
     }
-    if (files.len)
-        complain("a job starts without your %s; %s%s", files.data, p->or_in_place,
-                 can_send ? options.data : "move the settings into the script");
-    buf_free(&files);
-    buf_free(&options);
 }
 
 /* ---- git ---- */
@@ -274,13 +282,9 @@ static bool is_in_repository(void)
 /* A script that makes a repository of its own does not mean the user's. */
 static bool asks_for_commit(const struct preflight *p)
 {
-    static const char *const questions[] = {"describe", "rev-parse", "rev-list", "git log",
-                                            "git show", "\"log\"",   "'log'"};
-    bool                     asks = false;
+    bool asks = preflight_has_any(p, "describe,rev-parse,rev-list,git log,git show,\"log\",'log'", "");
 
-    for (size_t i = 0; i < sizeof questions / sizeof *questions; i++)
-        asks |= preflight_has_text(p, questions[i]);
-    return ((asks && preflight_runs(p, "git")) || preflight_has_text(p, "git.Repo(")) &&
+    return ((asks && preflight_runs(p, "git")) || preflight_has_text(p, "git.Repo")) &&
            !preflight_has_text(p, "git init") && !preflight_has_text(p, "git clone");
 }
 
@@ -296,7 +300,7 @@ static bool gets_commit(const struct preflight *p)
 void check_git(const struct preflight *p)
 {
     if (asks_for_commit(p) && !gets_commit(p) && !program_has(p->program, ".git") && is_in_repository())
-        complain("the program asks git for the commit, but a job's files are in no repository; %spass the commit as an "
-                 "argument or with --set",
-                 p->or_in_place);
+        lacks_add(p->lacks, MENDED_IN_PLACE,
+                  "the program asks git for the commit, but a job's files are in no repository; pass the commit as an "
+                  "argument or with --set");
 }

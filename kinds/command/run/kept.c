@@ -74,6 +74,8 @@ static struct buf identity_of(const struct kept_job *job)
         buf_printf(&text, "%carg %s", 0, arg);
     for (size_t at = 0; (arg = args_next(task->args, "set", &at));)
         buf_printf(&text, "%cset %s", 0, arg);
+    for (size_t at = 0; (arg = args_next(task->args, "locale", &at));)
+        buf_printf(&text, "%clocale %s", 0, arg);
     for (int i = 0; i < job->sent->data.count; i++) /* unlike its address, this has an object's version */
         buf_printf(&text, "%cdata %s", 0, job->data[i].path);
     return text;

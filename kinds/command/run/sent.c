@@ -18,6 +18,7 @@
 #include "kinds/command/run/kept.h"
 #include "kinds/command/run/kept_copy.h"
 #include "kinds/command/run/launch.h"
+#include "kinds/command/run/locale.h"
 #include "kinds/command/spec/build.h"
 #include "kinds/command/spec/variables.h"
 
@@ -121,9 +122,10 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
 
     path = variables_search_path(environment);
     launch.path = path;
-    if (task->process)
+    e = locale_settle(task->args, &command.environment, &task->why);
+    if (!e && task->process)
         e = kept_start(&(struct kept_job){task, environment, &j->sent, j->files, data.entries}, &launch, j->cached);
-    else
+    else if (!e)
         e = launch_run(task, &launch);
     free(path);
     strings_free(command.environment);

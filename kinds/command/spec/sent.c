@@ -37,7 +37,8 @@ enum {
     ROW_SET,
     ROW_BUILD,
     ROW_COLLECT,
-    ROW_DATA
+    ROW_DATA,
+    ROW_LOCALE
 };
 
 static const struct param params[] = {
@@ -64,6 +65,8 @@ static const struct param params[] = {
                      "1: the result is a tar that also has the files that the program wrote"},
     [ROW_DATA] = {"data", PARAM_LIST, 1, PARAMS_REST_BYTES - 6, false, NAN, "",
                   "id of data that was sent, or [PATH=]s3://BUCKET/KEY: read-only files in the working directory"},
+    [ROW_LOCALE] = {"locale", PARAM_LIST, 0, 100, false, NAN, "",
+                    "NAME=VALUE: as set, for LANG or LC_*; but a worker that lacks this locale takes C.UTF-8"},
     {.type = PARAM_END},
 };
 

@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/str.h"
+#include "common/sys/locales.h"
 
 #define DIGITS "0123456789"
 #define NAME_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_" DIGITS
@@ -26,10 +27,12 @@ static const struct {
 };
 
 /* What the loader, the C library, Python and the numeric libraries read once. */
-static const char *const read_at_start[] = {"PYTHON*",    "LD_*",  "GLIBC_*",   "MALLOC_*", "LANG*",  "LC_*",
-                                            "LOCPATH",    "TZ*",   "OPENSSL_*", "OMP_*",    "GOMP_*", "KMP_*",
-                                            "OPENBLAS_*", "GOTO*", "MKL_*",     "BLIS_*",   "NPY_*",  "NUMPY_*",
-                                            "SCIPY_*",    "MPL*",  NULL};
+static const char *const read_at_start[] = {
+    "PYTHON*", "LD_*",       "GLIBC_*", "MALLOC_*", "LANGUAGE", "LOCPATH", "TZDIR",   "OPENSSL_*", "OMP_*", "GOMP_*",
+    "KMP_*",   "OPENBLAS_*", "GOTO*",   "MKL_*",    "BLIS_*",   "NPY_*",   "NUMPY_*", "SCIPY_*",   "MPL*",  NULL};
+
+/* The preloaded interpreter has chosen UTF-8. */
+static const char *const of_encoding[] = {"LANG", "LC_ALL", "LC_CTYPE", NULL};
 
 static bool matches(const char *const *patterns, const char *name)
 {
@@ -88,6 +91,9 @@ enum err variables_check(const struct args *args, const struct command *environm
 
     for (size_t at = 0; !e && (pair = args_next(args, "set", &at));)
         e = check_pair(pair, args, at, environment, why);
+    for (size_t at = 0; !e && (pair = args_next(args, "locale", &at));)
+        if (!locales_category(pair))
+            e = fault_set(why, ERR_PARAM, "locale must set LANG, LC_ALL or a category, as in LC_TIME=de_DE.UTF-8");
     return e;
 }
 
@@ -102,12 +108,15 @@ static bool is_of_preloaded_module(const char *name, const struct command *envir
 
 bool variables_need_new_interpreter(const struct args *args, const struct command *environment)
 {
-    const char *pair;
+    const char *param, *pair;
     char        name[NAME_BYTES];
 
-    for (size_t at = 0; (pair = args_next(args, "set", &at));) {
+    for (size_t at = 0; args_next_rest(args, &at, &param, &pair);) {
+        if (strcmp(param, "set") != 0 && strcmp(param, "locale") != 0)
+            continue;
         copy_name(pair, name);
-        if (matches(read_at_start, name) || is_of_preloaded_module(name, environment))
+        if (matches(read_at_start, name) || is_of_preloaded_module(name, environment) ||
+            (matches(of_encoding, name) && !strcasestr(pair, "utf")))
             return true;
     }
     return false;
@@ -118,7 +127,7 @@ static void hide_value(const char *pair, struct buf *text)
     const char *value = strchr(pair, '=') + 1, *at = text->data, *end = at + text->len, *found;
     struct buf  hidden = {0};
 
-    if (strlen(value) < HIDDEN_MIN)
+    if (strlen(value) < HIDDEN_MIN || starts_with(pair, "TZ=") || locales_category(pair))
         return;
     while ((found = memmem(at, (size_t)(end - at), value, strlen(value)))) {
         buf_append(&hidden, at, (size_t)(found - at));

@@ -14,8 +14,8 @@ enum err variables_check(const struct args *args, const struct command *environm
 /* True if the environment's preloaded interpreter has read one of the variables already, when it started. */
 bool variables_need_new_interpreter(const struct args *args, const struct command *environment);
 
-/* Replaces the job's values in text with ${NAME}, except short ones. For what a program has printed, before it becomes
- * part of an error: an exception may quote a value. */
+/* Replaces the job's values in text with ${NAME}, except short ones, the zone and the locale. For what a program has
+ * printed, before it becomes part of an error: an exception may quote a value. */
 void variables_hide(const struct args *args, struct buf *text);
 
 /* Returns NAME=VALUE for the environment's variables and the job's, then NULL. Free it with strings_free. */

@@ -176,10 +176,10 @@ def test_run_explains_an_empty_result(ann):
     assert ann.run("run", "--", "sh", "-c", "echo 1 > {out}", input="").stderr == ""
 
 
-def test_a_list_of_values_outside_a_sweep_gets_a_hint_and_stays_one_job(ann):
-    submitted = ann.run("submit", "--", "echo", ":::", "1", "2")
-    assert "millrace sweep" in submitted.stderr and ann.out("result", "-w", submitted.stdout.strip()) == "::: 1 2"
-    assert "millrace sweep" in ann.run("run", "--", "echo", ":::", "1", input="").stderr
+def test_a_list_of_values_outside_a_sweep_is_refused_unless_it_is_meant(ann):
+    for verb in "submit", "run":
+        assert "millrace sweep" in ann.run(verb, "--", "echo", ":::", "1", input="", status=USAGE).stderr
+    assert ann.out("run", "--go-without", "--", "echo", ":::", "1", "2", input="") == "::: 1 2"
 
 
 @pytest.mark.not_core(but=["--out"])

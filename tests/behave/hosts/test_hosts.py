@@ -225,7 +225,8 @@ def test_the_playbook_switches_sent_programs_on_and_off(fleet):
     drop_in = "/etc/systemd/system/millrace-worker.service.d/sent-programs.conf"
     play(fleet, "--extra-vars", "sent_programs=true")
     assert millrace(fleet, "run", "--", "python3", "-c", "import numpy; print(numpy.eye(2).sum())") == "2.0"
-    assert millrace(fleet, "run", "--", "sh", "-c", "pwd; cat /etc/millrace/common.env || true") == "/job/work"
+    peek = "pwd; cat /etc/millrace/common.env || true"
+    assert millrace(fleet, "run", "--go-without", "--", "sh", "-c", peek) == "/job/work"
     pids = [int(millrace(fleet, "run", "--", "sh", "-c", "echo $$")) for _ in range(6)]
     assert max(pids) > 1002, "the unit does not let the sandbox set its pids"
 

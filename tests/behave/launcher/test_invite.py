@@ -56,9 +56,9 @@ def test_a_worker_without_a_sandbox_serves_only_the_owner(lab):
                       "--one-owner --in-place")
     bare.wait_for("joined https")
     token, bob = desk.sh(f"cat {DATA}/token"), invite(lab, "bob")
-    laptop.sh(f"millrace sweep --name peek --detach -- {PEEK} {{1}} ::: 1 2 3", **bob)
+    laptop.sh(f"millrace sweep --name peek --detach --go-without -- {PEEK} {{1}} ::: 1 2 3", **bob)
     eventually(lambda: "lacks a sandbox" in laptop.sh("millrace why peek", **bob))
-    assert desk.sh(f"millrace run -- {PEEK}") == "bare\n"
+    assert desk.sh(f"millrace run --go-without -- {PEEK}") == "bare\n"
     assert "owner" in failure(laptop, "millrace run --in-place -- true", **bob)
     safe = desk.start(JOIN)
     assert laptop.sh("millrace results peek --wait", **bob) == "sandboxed\n" * 3

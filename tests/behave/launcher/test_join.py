@@ -229,7 +229,7 @@ def test_no_job_argument_or_log_has_a_secret(lab, desk, prefix):
     desk.write("read.sh", 'env; cat "$@" /proc/*/environ 2>&1 | tr -d "\\0"')
     paths = (f"/tmp/token ~/token ~/{DATA}/{{token,password,owner-key,tls/*.key}} ~/.config/millrace/* "
              "/tmp/millrace-join-*/millrace_* /proc/[0-9]*/environ")
-    seen = desk.sh(f"millrace run --with read.sh -- sh read.sh {paths}")
+    seen = desk.sh(f"millrace run --go-without --with read.sh -- sh read.sh {paths}")
     assert ("token: Permission denied" if prefix else "token: No such file") in seen
     seen += desk.try_sh("cat /proc/[0-9]*/cmdline").stdout
     joined.terminate()
@@ -244,7 +244,7 @@ def test_without_a_sandbox_programs_run_only_with_one_owner(desk, node):
     careful = node.start(line).wait_for("joined").wait_for("no-rooms")
     assert "With --one-owner" in careful.output()
     desk.sh(HASH)
-    desk.sh("millrace sweep --name unconfined --detach -- ls ~/{1} ::: token")
+    desk.sh("millrace sweep --name unconfined --detach --go-without -- ls ~/{1} ::: token")
     node.start(f"{line} --one-owner").wait_for("without a sandbox")
     assert desk.sh("millrace wait unconfined >&2; millrace results unconfined") == f"{HOME}/token\n"
 

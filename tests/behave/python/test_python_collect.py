@@ -214,7 +214,7 @@ def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
 @pytest.mark.not_core
 def test_each_client_replaces_what_the_other_has_collected(here, told):
     for text in "12":
-        subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "python3", "-c",
+        subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "/usr/bin/python3", "-c",
                         "open('a', 'w').write('c')"], stdin=subprocess.DEVNULL, check=True)
         assert tree(here) == {"a": "c"}
         run_all("submit", Path("a").write_text, [text])

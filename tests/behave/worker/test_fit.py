@@ -13,7 +13,7 @@ import pytest
 
 import package_uploads
 import run_jobs
-from harness import BUILD, REPOSITORY, eventually, refused
+from harness import BUILD, REPOSITORY, eventually
 from run_jobs import KEY, PYTHON
 from suite import conda
 
@@ -107,8 +107,8 @@ def with_module(folder):
     return {"py": {**PLAIN, "modules": ["pear"], "folders": [str(folder)], "environment": {"PYTHONPATH": str(folder)}}}
 
 
-def with_python_3_99(folder):
-    (folder / "sitecustomize.py").write_text("import sys; sys.version_info = 3, 99, 0")
+def with_python_3_99(folder, more=""):
+    (folder / "sitecustomize.py").write_text("import sys; sys.version_info = 3, 99, 0\n" + more)
     return {"py": {**with_module(folder)["py"], "modules": []}}
 
 
@@ -211,21 +211,19 @@ def test_a_large_job_goes_to_the_only_large_worker_although_that_lacks_a_module(
 
 
 @pytest.mark.not_core
-def test_a_sweep_names_differing_pythons_and_the_host_of_its_standard_error(fleet, tmp_path):
-    def sweep(*command, options=()):
-        line = f"{BUILD}/millrace", "sweep", *options, "--", *command, ":::", "1", "2"
-        return subprocess.run(line, check=True, text=True,
+def test_a_sweep_has_one_python_and_names_the_host_of_its_standard_error(fleet, tmp_path):
+    def sweep(*words):
+        return subprocess.run([f"{BUILD}/millrace", "sweep", "--array", "1-8", *words], check=False, text=True,
                               env={"MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": "one"}, cwd=tmp_path,
-                              stdin=subprocess.DEVNULL, capture_output=True).stderr
+                              stdin=subprocess.DEVNULL, capture_output=True)
     start(fleet)
-    assert "may differ" not in sweep("python3", "-c", "{1}")
-    start(fleet, with_python_3_99(tmp_path))
+    start(fleet, with_python_3_99(tmp_path, "import sysconfig; sysconfig.get_config_vars()['SOABI'] = 'cpython-399'"))
     eventually(lambda: len(variants(fleet)) == 2, 60)
-    assert sweep("python3", "-c", "{1}").count("may differ") == 1
-    for options in (), ("--env", "sh"):
-        assert sweep("sh", "-c", "cd . && python3 -c {1}", options=options).count("may differ") == 1
-    said = sweep("sh", "-c", "echo {1} >&2")
-    assert f"From the host {os.uname().nodename}:" in said and "may differ" not in said
+    line = "--", "sh", "-c", "python3 -c 'import sys; print(sys.version_info[1])' {index}"
+    versions = sweep(*line).stdout.split()
+    assert versions == versions[:1] * 8 != []
+    assert "add --env py" in sweep("--env", "sh", *line).stderr
+    assert f"From the host {os.uname().nodename}:" in sweep("--", "sh", "-c", "echo {1} >&2").stderr
 
 
 @pytest.mark.not_core
@@ -267,7 +265,7 @@ def test_packages_binaries_and_builds_wait_for_their_platform(fleet):
         packages = package_uploads.upload(fleet, package_uploads.archive({}, **manifest))
         await_why(fleet, submit(fleet, "true", packages=packages), lack)
     await_why(fleet, submit(fleet, build="requirements", data=b"pear", abi="cpython-28"), "ABI cpython-28")
-    refused(run_jobs.submit(fleet, "true", abi="cpython-28"), 400, "bad-parameter", "build")
+    await_why(fleet, submit(fleet, "true", abi="cpython-29"), "ABI cpython-29")
     machine, number = ("aarch64", 183) if os.uname().machine == "x86_64" else ("x86_64", 62)
     header = b"\x7fELF".ljust(18, b"\0") + bytes([number]) + bytes(100)  # no emulator accepts it
     packages = package_uploads.upload(fleet, package_uploads.archive({"bin/foreign": header}))

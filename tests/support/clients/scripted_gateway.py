@@ -28,6 +28,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.server.probes.append(self.headers)
             self.server.readyz(self)
             return
+        if self.server.record and self.path == "/environments":  # the command asks before it submits a program
+            self.send(200, "{}")
+            return
         if self.server.record and self.path == f"/jobs/{ID}":
             self.send(200, json.dumps(self.server.record))
             return

@@ -16,6 +16,7 @@ import importlib.machinery
 import io
 import itertools
 import json
+import locale
 import os
 import resource
 import runpy
@@ -25,6 +26,7 @@ import socket
 import struct
 import sys
 import threading
+import time
 import types
 import weakref
 import zipimport
@@ -280,6 +282,9 @@ def reset_inherited_state() -> None:
         pipe = os.fdopen(one.fileno(), "wb", 0 if one.write_through else -1, closefd=False)
         setattr(getattr(pipe, "raw", pipe), "name", one.name)
         io.TextIOWrapper.__init__(one, pipe, one.encoding, one.errors, "\n", one.line_buffering, one.write_through)
+    time.tzset()
+    with contextlib.suppress(locale.Error):  # the worker's own LANG may not be installed
+        locale.setlocale(locale.LC_CTYPE, "")
     sys.path_importer_cache.clear()
     importlib.invalidate_caches()
     if "tempfile" in sys.modules:

@@ -10,6 +10,7 @@ import tarfile
 
 import pytest
 
+from cli import environment
 from harness import BUILD
 from python_client import PACKAGE
 
@@ -39,7 +40,7 @@ def here(tmp_path):
 
 
 def millrace(fleet, folder, *arguments, status=0, key="one", **more):
-    env = {name: value for name, value in os.environ.items() if not name.startswith("MILLRACE_")}
+    env = environment()
     env |= {"MILLRACE_URL": fleet.gateways[0].url, "HOME": str(folder), **({"MILLRACE_API_KEY": key} if key else {})}
     more.setdefault("input", b"")
     ended = subprocess.run([os.path.join(BUILD, "millrace"), *map(str, arguments)], cwd=folder, env=env, timeout=100,

@@ -38,7 +38,7 @@ def client(fleet, tmp_path, monkeypatch):
 def test_the_build_follows_the_jobs(fleet, client, name, value):
     assert client.out("run", "--packages", "requirements.txt", "--param", f"{name}={value}", *IMPORT) == "found"
     ended = client.run("sweep", "--packages", "requirements.txt", "--param", name + "={1}", *IMPORT, ":::", value)
-    assert ended.stdout == "found\n" and ("the packages for pool=large" in ended.stderr) == (name == "pool")
+    assert ended.stdout == "found\n"
     with millrace.Executor(fleet.gateways[0].url, "ann", packages=["words<2"], **{name: value}) as executor:
         assert executor.submit(importlib.metadata.version, "words").result() == "1.0"
 

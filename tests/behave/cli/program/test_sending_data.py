@@ -302,7 +302,7 @@ def send(request, gateway):  # noqa: F811 (the imported fixture)
     url = f"http://127.0.0.1:{gateway.server_port}"
 
     def send_path(limits, *answers, status=0):
-        gateway.answers = [says(200, ENVIRONMENTS | limits), *answers, says(202, {"id": ID})]
+        gateway.answers = [says(200, ENVIRONMENTS | limits), *answers, says(200, ENVIRONMENTS), says(202, {"id": ID})]
         if request.param == "c":
             said = Client(url).run("submit", "--with", ".", "--", "true", status=status).stderr
             return said if status else ""

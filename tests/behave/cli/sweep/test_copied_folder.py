@@ -8,7 +8,7 @@ import uuid
 
 import pytest
 
-from cli import JOB, Client
+from cli import JOB, USAGE, Client
 from collecting import tree
 from harness import seconds_to_start
 from lacking import LANDLOCK
@@ -82,19 +82,20 @@ def test_large_data__has_its_place_among_recent_times(no_workers, sandbox, here)
 
 
 @pytest.mark.not_core
-def test_stale_index__that_is_large_data_gets_a_warning(no_workers, here):  # noqa: F811 (fixture)
+def test_stale_index__that_is_large_data_is_refused(no_workers, here):  # noqa: F811 (fixture)
     gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX=100_000)
     client = Client(gateway.url, MILLRACE_API_KEY="one", XDG_STATE_HOME=here.parent / "state")
     for one in "a.fa", "a.fa.bwt":
         (here / one).write_bytes(bytes(200_000))
     os.utime("a.fa.bwt", (0, 0))
-    said = client.run("sweep", "--detach", "--with", ".", "--collect", ".", "--", "true", ":::", 1, 2).stderr
+    said = client.run("sweep", "--detach", "--with", ".", "--collect", ".", "--", "true", ":::", 1, 2,
+                      status=USAGE).stderr
     assert said.count("a.fa.bwt is older than a.fa") == 1
     gateway.stop()
 
 
 @pytest.mark.not_core
-def test_comparing_times_of_large_data__gets_a_warning_whose_remedy_works(no_workers, sandbox, here):  # noqa: F811
+def test_comparing_times_of_large_data__sees_their_order(no_workers, sandbox, here):  # noqa: F811
     gateway = no_workers.start_gateway(MILLRACE_PROGRAM_MAX=100_000)
     client = Client(gateway.url, MILLRACE_API_KEY="one", XDG_STATE_HOME=here.parent / "state")
     for one in "ref.fa", "ref.mmi":
@@ -107,11 +108,7 @@ def test_comparing_times_of_large_data__gets_a_warning_whose_remedy_works(no_wor
         return client.run("run", "--with", ".", "--collect", ".", "--", *words, input="")
 
     for words in ("sh", "job.sh"), ("sh", "-c", line):
-        assert run(*words).stderr.count("such as ref.fa and ref.mmi is sent without their order") == 1
-    assert "order" not in run("wc", "-c", "ref.fa").stderr
-    (here / "Makefile").touch()
-    done = run("sh", "job.sh")
-    assert done.stdout == "stale\n" and "order" not in done.stderr
+        assert run(*words).stdout == "stale\n"
     gateway.stop()
 
 

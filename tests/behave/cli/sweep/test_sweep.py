@@ -192,8 +192,8 @@ def test_file_that_is_not_sent__is_named_once(client, tmp_path, command):
     for file in "abc":
         (tmp_path / "reads" / file).write_text(file)
     line = "--", *command, ":::", "reads/a", "reads/b", "reads/c"
-    told = client.run("sweep", "--with", "reads/a", *line, status=JOB).stderr
-    assert told.count("will not find") == 1 and "add --with reads/b" in told
+    told = client.run("sweep", "--with", "reads/a", *line, status=USAGE).stderr
+    assert told.count("will not find") == 1 and "--with reads/a --with reads/b --with reads/c -- " in told
     ended = client.run("sweep", "--with", "reads", *line)
     assert (ended.stdout, ended.stderr) == ("abc", "3 of 3 done.\n")
 
@@ -201,28 +201,29 @@ def test_file_that_is_not_sent__is_named_once(client, tmp_path, command):
 def test_file_outside_the_folder__gets_advice_that_works(client, tmp_path):
     below = tmp_path / "below"
     below.mkdir()
-    assert "in a folder above" in client.run("sweep", "--", "cat", ":::", "../fit.py", cwd=below, status=JOB).stderr
+    assert "in a folder above" in client.run("sweep", "--", "cat", ":::", "../fit.py", cwd=below, status=USAGE).stderr
     assert client.out("sweep", "--with", "fit.py", "--", "cat", ":::", "fit.py") == DIVIDE
     for path in "../fit.py", tmp_path / "fit.py":
         line = "sweep", "--with", path, "--"
-        assert "finds the sent file as fit.py" in client.run(*line, "true", ":::", path, cwd=below).stderr
+        assert "finds the sent file as fit.py" in client.run(*line, "true", ":::", path, cwd=below, status=USAGE).stderr
         ended = client.run(*line, "cat", "{1/}", ":::", path, cwd=below)
         assert (ended.stdout, ended.stderr) == (DIVIDE, "1 of 1 done.\n")
 
 
 @pytest.mark.parametrize("verb", [("run",), ("submit",), ("map", "in", "out")])
-def test_other_verbs__warn_of_operators_and_unsent_files_too(client, tmp_path, verb):
+def test_other_verbs__refuse_operators_and_unsent_files_too(client, tmp_path, verb):
     (tmp_path / "in").mkdir()
     (tmp_path / "in" / "a").write_text("a")
-    told = client.run(*verb, "--", "true", "fit.py", "|", "wc", input="").stderr
-    assert "sh -c" in told and "--with fit.py" in told
+    told = client.run(*verb, "--", "true", "fit.py", "|", "wc", input="", status=USAGE).stderr
+    assert "sh -c" in told and "will not find fit.py" in told
 
 
-def test_array_of_submit__takes_slurms_ranges_and_warns_like_a_sweep(client, name):
-    told = client.run("submit", "--name", name, "--array", "1-2,4-9:4", "--", "sh", "-c",
-                      "echo {index}$SLURM_ARRAY_TASK_ID", "{1}", input="a\n").stderr
-    for warning in "env SLURM_ARRAY_TASK_ID={index}", "here, write {index}", "input is ignored":
-        assert warning in told
+def test_array_of_submit__takes_slurms_ranges_and_is_checked_like_a_sweep(client, name):
+    line = "--name", name, "--array", "1-2,4-9:4", "--", "sh", "-c", "echo {index}$SLURM_ARRAY_TASK_ID", "{1}"
+    told = client.run("submit", *line, input="a\n", status=USAGE).stderr
+    for cause in "env SLURM_ARRAY_TASK_ID={index}", "here, write {index}", "input is ignored":
+        assert cause in told
+    client.run("submit", "--go-without", *line, input="a\n")
     assert client.out("results", name, "--wait").split() == list("1248")
     jobs = client.out("submit", "--array", "0,2-3,7", "--", "echo", "{index}").split()
     assert [client.out("result", "--wait", job) for job in jobs] == list("0237")

@@ -140,8 +140,8 @@ def test_doubtful_line__is_refused_with_a_remedy_that_works(client, line, error,
     ("-- f {} '|' g ::: a", "f a | g", ("f {} '|' g", "sh -c 'f {} | g'"), "sh -c f a | g"),
     ("-- f '>{}.txt' ::: a", "f >a.txt", ("f '", "sh -c 'f "), "sh -c f >a.txt"),
     ("-- 'f {}' ::: a", "f a", ("--", "-- sh -c"), "sh -c f a")])
-def test_shell_syntax_without_a_shell__is_passed_on_with_a_remedy_that_works(client, line, runs, remedy, mended):
-    got, [told] = dry(client, line)
+def test_shell_syntax_without_a_shell__gets_a_remedy_that_works(client, line, runs, remedy, mended):
+    got, [told, *_] = dry(client, line)
     assert got == runs and "sh -c" in told
     assert dry(client, line.replace(*remedy)) == (mended, [])
 
@@ -160,6 +160,7 @@ def test_shell_syntax_without_a_shell__is_passed_on_with_a_remedy_that_works(cli
     ("-p input=s3://{seed} --params runs -- f", REFUSED, "runs, line 2", ("//", "//b/")),
     ("-- f {} ::: a ::: b", USAGE, "are {1}, {2}", ("{}", "{1} {2}")),
     ("--set A={1} -- f ::: a", USAGE, "env A={1}", ("--set A={1} --", "-- env A={1}")),
+    ("--params runs --set A={} -- f {seed}", USAGE, "env A={}", ("--set A={} --", "-- env A={seed}")),
     ("-d --tag -- f ::: a", USAGE, "`millrace results`", ("--tag", "")),
     ("-p input={1} -- f ::: old.csv", REFUSED, "use --with", ("-p input={1}", "--with old.csv")),
     ("-p output=tar -p output=s3://b/k -- f {1} ::: 1 2", USAGE, "would both write", ("/k", "/{1}")),
@@ -183,8 +184,8 @@ def test_leading_zeros__are_refused_with_a_list_that_keeps_them(client, verb):
 
 @pytest.mark.parametrize("command", ["sh job.sh", "sh -c 'sh job.sh'", "sh -c 'echo $SLURM_ARRAY_TASK_ID'"])
 def test_slurms_variable__gets_a_command_that_sets_it(client, command):
-    _, [told] = dry(client, f"--with . --array 3,5 -- {command}")
-    line = "--with . --array 3,5 " + re.search("`(.*)`", told)[1].replace("...", command)
+    _, [_, told, _] = dry(client, f"--with . --array 3,5 -- {command}")
+    line = told.partition("millrace sweep --dry-run --json ")[2]
     assert not dry(client, line)[1]
     assert [subprocess.check_output(argv) for argv in lines(client, *shlex.split(line))] == [b"3\n", b"5\n"]
 

@@ -92,10 +92,10 @@ def test_placeholder_that_is_almost_right__is_refused(client, words, remedy):
     assert remedy in client.run(*line, input="seed,learning rate\n1,2\n", status=USAGE).stderr
 
 
-def test_script_that_is_not_sent__gets_a_warning(client, tmp_path):
+def test_script_that_is_not_sent__is_named_by_a_dry_run(client, tmp_path):
     (tmp_path / "fit.py").touch()
     told = client.run("sweep", "--dry-run", "--", "python3", "fit.py", ":::", "a", cwd=tmp_path).stderr
-    assert "add --with . or --with fit.py" in told
+    assert "--with fit.py -- python3 fit.py ::: a" in told
     assert not client.run("sweep", "--dry-run", "--with", ".", "--", "f", "fit.py", ":::", "-v", cwd=tmp_path).stderr
 
 

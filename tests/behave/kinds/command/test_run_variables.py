@@ -55,7 +55,8 @@ def test_variable_that_python_reads_at_its_start__has_the_effect_that_it_has_in_
 
 
 @pytest.mark.parametrize("pair, is_warm", [("A=1", True), ("LD_LIBRARY_PATH=lib", False), ("JSON_MODE=1", False),
-                                           ("OPENBLAS_CORETYPE=Haswell", False), ("LC_ALL=C", False)])
+                                           ("OPENBLAS_CORETYPE=Haswell", False), ("LC_ALL=C", False),
+                                           ("TZ=ABC-3", True), ("LANG=C.UTF-8", True), ("LC_TIME=C", True)])
 def test_preloaded_interpreter__is_used_unless_it_has_read_the_variable(fleet, pair, is_warm):
     assert python(fleet, IS_WARM, set=pair) == f"{is_warm}\n"
 
