@@ -184,10 +184,10 @@ def read(): return FILE.read_text()
 """})
     install_editable(venv, "pk", tmp_path / "project" / "src")
     done = run_in(venv, tmp_path, f"""
-import os, millrace, pk
+import os, sys, millrace, pk
 os.chdir({str(tmp_path / "project")!r})
 with millrace.Executor(packages="local", files={files}) as fleet:
-    fleet.submit(pk.scale).result()
+    print(fleet.submit(pk.scale).exception(), file=sys.stderr)
     print(*fleet.submit(pk.read).exception().__notes__)
 """)
     for text in done.stdout, done.stderr:
@@ -208,7 +208,8 @@ def test_an_ignored_module_of_an_editable_install_is_sent_only_if_something_impo
         import glob
         import late_local  # noqa: F401
         return sorted(glob.glob("**/*_local.py", recursive=True))
-    with millrace.Executor(packages=venv) as executor, warnings.catch_warnings(action="ignore"):
+    with (millrace.Executor(packages=venv, accept_differences=True) as executor,
+          warnings.catch_warnings(action="ignore")):
         assert executor.submit(look).result() == ["late_local.py", "needed_local.py", "pk/settings_local.py"]
 
 
