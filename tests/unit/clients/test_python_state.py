@@ -126,7 +126,7 @@ def test_a_fingerprint_follows_the_value(value, change, monkeypatch):
     assert fingerprint(run(change, one)["x"]) not in (None, fingerprint(other["x"]))
 
 
-@pytest.mark.parametrize("one, other", [("re.compile('(a|b)c')", "re.compile('(b|a)c')"),
+@pytest.mark.parametrize("one, other", [("re.compile('(?:a|b)c')", "re.compile('(?:b|a)c')"),
                                         ("re.Scanner([('a', None)])",) * 2])
 def test_a_fingerprint_ignores_what_differs_between_two_imports(one, other):
     assert len({*map(fingerprint, run(f"x = {one}, {other}", {})["x"])}) == 1

@@ -11,6 +11,7 @@ import enum
 import functools
 import importlib
 import os
+import re
 import sys
 import types
 import zlib
@@ -138,8 +139,9 @@ def _summary(value: Any, budget: int) -> Any:
         return value.name
     if issubclass(kind, (int, float, complex)):
         return hex(value) if issubclass(kind, int) else f"{value:.12g}"
-    if kind.__module__ == "re" and kind.__name__ == "Pattern":  # its alternatives often come from a set
-        return value.flags, sorted(ascii(value.pattern).replace("(", "|").replace(")", "|").split("|"))
+    if kind is re.Pattern:  # its alternatives often come from a set
+        text = os.fsdecode(value.pattern)
+        return value.flags, sorted(re.findall(r"(?s)\\.|\w+|.", text)) if "|" in text else text
     if kind is range or kind.__module__ in VALUE_MODULES and kind.__repr__ is not object.__repr__:
         return repr(value)
     if kind.__name__ in PANDAS_VALUES and kind.__module__.startswith("pandas"):
