@@ -21,6 +21,8 @@ struct checkpoint_files {
     int (*create)(void *ctx);
     /* Reports that the file is complete. sum is NULL if the state has not changed or could not be written. */
     void (*commit)(void *ctx, uint64_t bytes, const char *sum);
+    /* The same if the file is no checkpoint, but has the files that are kept beside the job's result. */
+    void (*commit_files)(void *ctx, uint64_t bytes, const char *sum);
 };
 
 #endif

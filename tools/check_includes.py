@@ -58,7 +58,7 @@ LAYERS = {
     ],
     "kinds/command/run": [
         "run sent build kept integrity locale launch launch_impl memory failure failed_files collecting remarks "
-        "kept_copy disk_fault buffers oom_victim in_place in_place_variables",
+        "keeping kept_copy disk_fault buffers oom_victim in_place in_place_variables",
         "guard/",
         "sandbox/ output/",
         "files/",

@@ -122,7 +122,8 @@ struct frame_release {
 
 struct frame_kept {
     uint32_t type; /* FRAME_KEPT */
-    uint32_t is_new;
+    uint16_t is_new;
+    uint16_t is_files; /* no checkpoint, but the files that are kept beside the result */
     uint64_t bytes;
     char     sum[CHECKSUM_BYTES];
 };

@@ -151,6 +151,9 @@ struct checkpoints {
     bool                is_requested;
     int64_t             requested_ms, took_ms;             /* of the last one; the first is mono */
     char stored[CHECKPOINT_BYTES], sent[CHECKPOINT_BYTES]; /* blob names: in the record, in the last renewal */
+
+    char     files[CHECKPOINT_BYTES]; /* the sealed blob with the files that the program wrote, or "" */
+    uint64_t files_bytes;
 };
 
 /* usage.c: the start of the attempt, and the last reading for the account. */

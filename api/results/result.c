@@ -500,6 +500,49 @@ static void result_end(struct request *r)
 
 const struct handler result_handler = {NULL, NULL, result_end, longpoll_gone};
 
+/* ---- the files that are kept beside a result ---- */
+
+static void answer_files(struct request *r, const struct store_reply *reply)
+{
+    const struct record *record = reply->record;
+    struct gateway      *gw = request_gateway(r);
+    struct wanted        w = {.form = &as_stored, .type = "application/x-tar"};
+
+    if (record->state != JOB_COMPLETED) {
+        answer_not_completed(r, record);
+    } else if (record->removed_ms) {
+        request_fail(r, ERR_RESULT_GONE, "the job's result was removed, and any files with it");
+    } else if (!*record->files_blob) {
+        request_fail(r, ERR_NO_RESULT,
+                     "this result has no files beside it: the job wrote none, has `collect`, or lists them in `lost`");
+    } else if (!gw->blobs) {
+        request_fail(r, ERR_RESULT_GONE, "the files are in a blob, and this gateway has no MILLRACE_BLOB_DIR");
+    } else {
+        snprintf(w.etag, sizeof w.etag, "\"%s.%lld.files\"", record->id, (long long)record->fence);
+        answer_pieces(r, &w, pieces_new_single(gw->blobs, &gw->extra_files, record->files_blob), record);
+    }
+}
+
+static void ask_record(struct request *r, const char *id, bool watch, store_fn *fn, void *ctx)
+{
+    read_job(r, id, watch, false, fn, ctx);
+}
+
+static void files_end(struct request *r)
+{
+    static const struct longpoll poll = {
+        .ask = ask_record, .is_over = job_has_ended, .answer = answer_files, .answer_gone = answer_no_job};
+    const char  *id;
+    struct fault why;
+
+    if (query_only(r, &why))
+        request_fail_why(r, &why);
+    else if ((id = request_job_id(r)))
+        longpoll_start(r, id, &poll);
+}
+
+const struct handler files_handler = {NULL, NULL, files_end, longpoll_gone};
+
 /* ---- DELETE: the client has it, it may go ---------------------------------------------- */
 
 static void refuse_discard(struct request *r, const struct record *record)

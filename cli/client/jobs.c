@@ -213,12 +213,12 @@ enum outcome job_result(struct cli *cli, const char *id, const char *accept, con
     return o;
 }
 
-enum outcome job_stream_result(struct cli *cli, const char *id, const struct sink *sink)
+enum outcome job_stream(struct cli *cli, const char *id, const char *part, const struct sink *sink)
 {
     struct transfer t;
     enum outcome    o;
 
-    job_transfer(&t, "GET", id, "/result");
+    job_transfer(&t, "GET", id, part);
     t.sink = sink;
     o = http_do(cli->http, &t);
     if (o == EXIT_LOCAL && !*t.reason)

@@ -46,8 +46,8 @@ const char *accept_of(const char *file);
  */
 enum outcome job_result(struct cli *cli, const char *id, const char *accept, const char *file);
 
-/* Passes the job's result to the sink. It is no error if the sink stops early. */
-enum outcome job_stream_result(struct cli *cli, const char *id, const struct sink *sink);
+/* Passes a part of the job, "/result" or "/files", to the sink. It is no error if the sink stops early. */
+enum outcome job_stream(struct cli *cli, const char *id, const char *part, const struct sink *sink);
 
 /* job_result for a job whose record is known. If the job wrote an object, shows that instead (job_objects.h). */
 enum outcome job_deliver(struct cli *cli, const json_t *record, const char *accept, const char *file);

@@ -54,6 +54,7 @@ struct map {
     size_t               known;     /* files in the plan of the earlier run */
     bool                 is_new;    /* there is no run to go on with */
     bool                 has_begun; /* the gateway took a job */
+    bool                 has_lost;  /* files that a job wrote */
     bool                 has_new_program; /* another than the earlier run had */
     size_t               redone;          /* failed files that are to be done again */
     struct fault         why;
@@ -430,7 +431,7 @@ static enum run_end go(struct map *m, double *wall_s)
     enum run_end       end;
 
     progress_init(&progress, isatty(STDERR_FILENO), n.all, n.done, n.failed, mono_ms());
-    end = map_run(&config, &m->has_begun, &m->why);
+    end = map_run(&config, &m->has_begun, &m->has_lost, &m->why);
     *wall_s = (double)(mono_us() - began) / 1e6;
     free(description);
     return end;
@@ -519,7 +520,7 @@ static enum outcome outcome_of(struct map *m, enum run_end end)
         tell_how_to_go_on(m, "to go on", "--resume");
     else if (n.failed)
         tell_of_failures(m);
-    return end == RUN_ALL && n.failed ? EXIT_JOB : outcomes[end];
+    return end == RUN_ALL && (n.failed || m->has_lost) ? EXIT_JOB : outcomes[end];
 }
 
 static enum outcome run_it(struct map *m)

@@ -338,7 +338,7 @@ static enum outcome conclude(struct collection *c)
         name_failed_files(c);
     print_advice(c);
     o = unpack_conclude(&c->output.unpack, c->given, "results", c->title);
-    return o ? o : is_whole ? EXIT_OK : EXIT_JOB;
+    return o ? o : is_whole && !c->remarks.has_lost ? EXIT_OK : EXIT_JOB;
 }
 
 static int open_spools(struct collection *c)

@@ -267,7 +267,7 @@ static enum outcome read_result(struct output *out, int64_t number, const json_t
     if (unpack_is_archive(line))
         return unpack_job(&out->unpack, line, number, left_out ? NULL : bytes, &sink);
     if (left_out && (d->writer || d->sum || (d->kept && left_out <= CELL_MAX)))
-        return job_stream_result(out->cli, text_of(line, "id"), &sink);
+        return job_stream(out->cli, text_of(line, "id"), "/result", &sink);
     d->size = left_out;
     (void)take(d, bytes->data, bytes->len);
     return EXIT_OK;
@@ -408,8 +408,10 @@ enum outcome output_write(struct output *out, int64_t number, const json_t *line
     bool            has_result = !output_problem(line), is_cell = out->options.is_csv && !out->options.folder;
     bool            is_unpacked_line = out->cli->is_json && has_result && unpack_is_archive(line);
     struct delivery d = {.downloaded = downloaded, .kept = is_cell || is_unpacked_line ? &out->result : NULL};
-    enum outcome    o;
+    enum outcome    o = has_result ? unpack_kept(&out->unpack, line, number) : EXIT_OK;
 
+    if (o)
+        return o;
     if (job_written(line))
         return write_address(out, line);
     out->result.len = 0;

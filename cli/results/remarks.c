@@ -56,7 +56,7 @@ static void report_temporary(struct remarks *r, const json_t *job)
     put_files(&text, job, files);
     remark(r->patience,
            "%s; each run has its own /tmp and /dev/shm. Write scratch files to $TMPDIR, and results below the working "
-           "directory with --collect; or use run or sweep --in-place",
+           "directory; or use run or sweep --in-place",
            text.data);
     buf_free(&text);
 }
@@ -79,20 +79,34 @@ static void report_overcommitted(struct remarks *r, const json_t *job)
     buf_free(&text);
 }
 
-static void report_lost(const struct remarks *r, const json_t *job, const json_t *lost)
+static void report_lost(struct remarks *r, const json_t *job, const json_t *lost)
 {
-    const json_t *names = json_object_get(lost, "names");
-    int64_t       count = count_of(lost, "count"), collectable = count_of(lost, "collectable");
-    struct buf    text = {0};
+    struct buf text = {0};
 
+    if (r->has_lost)
+        return;
+    r->has_lost = true;
     put_files(&text, job, lost);
-    if (collectable)
-        buf_printf(&text, "; %s", r->remedy);
-    if (is_hidden_name(lost, json_array_size(names) - 1))
-        buf_printf(&text, "; " REMEDY_FOR_HIDDEN);
-    if (collectable < count && !is_hidden_name(lost, 0))
-        buf_printf(&text, "; only files in {out}, or with --collect those below the working directory, can come back, "
-                          "and no link that is absolute or leads out; run or sweep --in-place keeps them all");
+    remark(r->patience,
+           "%s. Only files below the working directory are kept; without --collect, at most %lluM for each sweep, and "
+           "none of a run that resumed. To get them, %s, or use --in-place. If you do not need them, write them to "
+           "$TMPDIR or add --param collect=0",
+           text.data, COLLECTED_KEPT_MAX >> 20, r->remedy);
+    buf_free(&text);
+}
+
+static void report_skipped(struct remarks *r, const json_t *job, const json_t *lost)
+{
+    struct buf text = {0};
+
+    if (r->has_hidden)
+        return;
+    r->has_hidden = true;
+    put_files(&text, job, lost);
+    if (is_hidden_name(lost, json_array_size(json_object_get(lost, "names")) - 1))
+        buf_text(&text, "; " REMEDY_FOR_HIDDEN);
+    if (!is_hidden_name(lost, 0))
+        buf_text(&text, "; a link that is absolute or leads out is left out: let the program copy the file");
     remark(r->patience, "%s", text.data);
     buf_free(&text);
 }
@@ -100,15 +114,13 @@ static void report_lost(const struct remarks *r, const json_t *job, const json_t
 void remarks_add_lost(struct remarks *r, const json_t *job)
 {
     const json_t *lost = json_object_get(job, "lost");
-    bool         *is_told = is_hidden_name(lost, 0) ? &r->has_hidden : &r->has_lost;
 
     report_temporary(r, job);
     report_overcommitted(r, job);
-    if (lost && !*is_told) {
+    if (count_of(lost, "count") > count_of(lost, "skipped") && !is_hidden_name(lost, 0))
         report_lost(r, job, lost);
-        *is_told = true;
-        r->has_hidden |= is_hidden_name(lost, json_array_size(json_object_get(lost, "names")) - 1);
-    }
+    else if (lost)
+        report_skipped(r, job, lost);
 }
 
 enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_t *group)
@@ -151,6 +163,7 @@ void remarks_add(struct remarks *r, const json_t *job)
     restarts_add(&r->restarts, job);
     remarks_add_lost(r, job);
     report_hint(r, job);
+    r->has_kept |= json_object_get(job, "files") != NULL;
     if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
         r->example = json_deep_copy(job);
 }

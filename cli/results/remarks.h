@@ -8,16 +8,17 @@
 #include "cli/cli.h"
 #include "cli/results/restarts.h"
 
-#define REMEDY_FOR_SWEEP "to get such files, start the sweep with `--collect .`"
-#define REMEDY_FOR_JOB "to get such files, use `millrace run --collect .`"
+#define REMEDY_FOR_SWEEP "start the sweep with `--collect .`"
+#define REMEDY_FOR_JOB "use `millrace run --collect .`"
 #define REMEDY_FOR_HIDDEN "hidden files are not collected, apart from Zarr's: use names without a leading dot"
 
 /* Set the first two members and zero the others. */
 struct remarks {
     const struct patience *patience;   /* knows the progress bar */
     const char            *remedy;     /* static: how to keep the files of the working directory */
-    bool                   has_lost;   /* and the user was told */
-    bool                   has_hidden; /* likewise for hidden files, which must not use up that warning */
+    bool                   has_lost;   /* the user was told, and the command must fail */
+    bool                   has_hidden; /* the user was told of files that are skipped by rule */
+    bool                   has_kept;   /* a job has files beside its result */
     bool                   has_temporary, has_hint, has_overcommitted;
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */

@@ -29,15 +29,14 @@ void single_explain_failure(const json_t *record, const char *collect)
         (void)remarks_explain_failure(record);
 }
 
-static enum outcome deliver_archive(struct unpack *u, const json_t *record, const char *file)
+static enum outcome deliver_archive(struct unpack *u, const json_t *record, int64_t number, const char *file)
 {
-    int64_t       index = count_of(record, "index");
     char          real[PATH_MAX];
     struct writer writer;
     enum outcome  o;
 
     writer_open(&writer, file && realpath(file, real) ? real : file, NULL); /* a link stays, as in fetch_into */
-    o = writer_close(&writer, unpack_job(u, record, index ? index : 1, NULL, &(struct sink){writer_take, &writer}));
+    o = writer_close(&writer, unpack_job(u, record, number, NULL, &(struct sink){writer_take, &writer}));
     fflush(stdout);
     if (!file)
         durable_add(NULL);
@@ -54,16 +53,20 @@ enum outcome single_deliver(struct cli *cli, const json_t *record, const char *a
                             const char *collect)
 {
     const char    *id = text_of(record, "id");
+    int64_t        index = count_of(record, "index"), number = index ? index : 1;
     struct remarks remarks = {.patience = &cli->patience, .remedy = REMEDY_FOR_JOB};
     struct unpack  unpack;
     enum outcome   o;
 
-    unpack_init(&unpack, cli, collect, count_of(record, "index") ? text_or(record, "group", id) : id, "");
-    o = unpack_is_archive(record) ? deliver_archive(&unpack, record, file) : job_deliver(cli, record, accept, file);
+    unpack_init(&unpack, cli, collect, index ? text_or(record, "group", id) : id, "");
+    o = unpack_is_archive(record) ? deliver_archive(&unpack, record, number, file)
+                                  : job_deliver(cli, record, accept, file);
+    if (!o)
+        o = unpack_kept(&unpack, record, number);
     remarks_add(&remarks, record);
     remarks_end(&remarks, NULL);
     if (!o)
         o = unpack_conclude(&unpack, 1, "result", id);
     unpack_fini(&unpack);
-    return o;
+    return !o && remarks.has_lost ? EXIT_JOB : o;
 }

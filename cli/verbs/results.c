@@ -43,7 +43,7 @@ const struct verb verb_results = {
         "GROUP is a name or an id. The results go to stdout, one after the other, in the order of the arguments of\n"
         "a sweep or else of the submits. Failed jobs are listed on stderr. The exit status is 1 unless every job\n"
         "has given its result.\n"
-        "--collect fetches the files of a sweep that was started with it, and takes placeholders: runs/{seed}.\n",
+        "--collect fetches the files that the runs wrote, and takes placeholders: runs/{seed}.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

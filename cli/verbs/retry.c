@@ -143,7 +143,7 @@ static enum outcome send_code(struct cli *cli, const char *conditions, json_t *f
     if (!o && !job && change_given(&cli->line, PACKAGES))
         o = job_find(cli, conditions, &job);
     program.environment = param_of(job, "env");
-    program.collects = json_object_get(json_object_get(job, "params"), "collect") != NULL;
+    program.collects = count_of(json_object_get(job, "params"), "collect") > 0;
     note_pool(&cli->line, job, &program.packages);
     if (!o && program.packages.path && !*program.environment)
         o = give_up(EXIT_REFUSED, "--packages is for jobs of the kind run; select some, for example with --kind run");

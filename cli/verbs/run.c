@@ -131,10 +131,11 @@ static enum outcome run(struct cli *cli)
         o = job_complete(cli, text_of(job, "id"), &record);
     if (!o)
         o = single_deliver(cli, record, NULL, out && strcmp(out, "-") != 0 ? out : NULL, collect);
-    if (!o && !place.is_submitted && !json_object_get(record, "lost") && !json_object_get(record, "temporary") &&
+    if (!o && !place.is_submitted && !json_object_get(record, "files") && !json_object_get(record, "lost") &&
+        !json_object_get(record, "temporary") &&
         !count_of(json_object_get(record, job_written(record) ? "written" : "result"), "size"))
         complain("the program ended with status 0, and its result is empty. The result is what it prints, or what it "
-                 "writes to {out} if an argument has that; other files are kept only with --collect");
+                 "writes to {out} if an argument has that");
     single_explain_failure(record, collect);
     in_place_fini(cli, &place, o);
     json_decref(record);

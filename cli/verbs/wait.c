@@ -18,32 +18,32 @@ static enum outcome await(struct cli *cli, const char *id)
     remarks.patience = &cli->patience;
     remarks_add_lost(&remarks, record);
     json_decref(record);
-    return o;
+    return !o && remarks.has_lost ? EXIT_JOB : o;
 }
 
-static enum outcome await_sweep(struct group_watch *w)
+static enum outcome await_sweep(struct group_watch *w, struct remarks *remarks)
 {
-    struct remarks remarks = {.patience = &w->cli->patience, .remedy = REMEDY_FOR_SWEEP};
-    enum outcome   o = remarks_check_group(&remarks, w->cli, w->group);
+    enum outcome o = remarks_check_group(remarks, w->cli, w->group);
 
     while (!o && !w->is_over) {
         o = group_wait_once(w);
         if (!o)
-            o = remarks_check_group(&remarks, w->cli, w->group);
+            o = remarks_check_group(remarks, w->cli, w->group);
     }
     return o;
 }
 
 static enum outcome await_group(struct cli *cli, const json_t *group)
 {
+    struct remarks     remarks = {.patience = &cli->patience, .remedy = REMEDY_FOR_SWEEP};
     struct group_watch watch;
     enum outcome       o;
 
     group_watch_init(&watch, cli, group);
-    o = count_of(group, "size") ? await_sweep(&watch) : group_wait(&watch);
+    o = count_of(group, "size") ? await_sweep(&watch, &remarks) : group_wait(&watch);
     if (!o)
         o = group_show(cli, watch.group);
-    if (!o && !group_has_succeeded(watch.group))
+    if (!o && (!group_has_succeeded(watch.group) || remarks.has_lost))
         o = EXIT_JOB;
     group_watch_fini(&watch);
     return o;
@@ -63,7 +63,7 @@ const struct verb verb_wait = {
     .text =
         "Prints \"ID STATE\" for each, in the order in which they are named, and of a failed job why. For the name\n"
         "or id of a group it prints what `millrace status` does. The exit status is 0 only if all jobs completed,\n"
-        "and no Python call of a group raised an exception.\n",
+        "no Python call of a group raised an exception, and no lost file was reported.\n",
     .operands_min = 1,
     .operands_max = -1,
     .completes = OPERAND_JOB,

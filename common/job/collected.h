@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* collected.h - names in the result of a job with collect=1, a tar (docs/reference/programs.md). Hidden folders are not
+/* collected.h - names in the tar of a program's files (docs/reference/programs.md). Hidden folders are not
  * collected, so no file of a program has one of these names. */
 #ifndef MILLRACE_JOB_COLLECTED_H
 #define MILLRACE_JOB_COLLECTED_H
@@ -14,6 +14,9 @@
 #define COLLECTED_OUT COLLECTED_OWN "out/"        /* precedes the paths of a folder {out} */
 #define COLLECTED_REMOVED COLLECTED_OWN "removed" /* the path of one sent file or folder that the program removed */
 #define COLLECTED_UNSAVED COLLECTED_OWN "unsaved" /* one path whose change was lost when the program resumed */
+
+/* Bytes of the tars that are kept for the jobs of one group, or for a single job, without `collect`. */
+#define COLLECTED_KEPT_MAX (256ULL << 20)
 
 /* Whether a regular file of this name is collected although it is hidden. A Zarr store is wrong without these. */
 bool collected_is_zarr(const char *name);

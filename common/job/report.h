@@ -63,7 +63,9 @@ struct program_report {
 
     /* Of a sent program that completed. */
     int64_t stderr_bytes;
-    int64_t lost, collectable; /* files that it wrote and that no result has; those that collect=1 would return */
+    int64_t files; /* that it wrote without `collect`; they are lost unless the worker has their blob */
+    char    files_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
+    int64_t lost, skipped; /* other files that no result has; those of them that are hidden, or links that lead out */
     char    lost_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
     int64_t temporary; /* files that it left in /tmp or /dev/shm, and that may be results */
     char    temporary_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];

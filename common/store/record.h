@@ -40,6 +40,7 @@ struct record {
     const char    *content_type; /* of the result */
     int64_t        result_bytes; /* -1: no result */
     const char    *result_blob;  /* name of the blob that is the result; "" when it is in the store, or in the tiles */
+    const char    *files_blob;  /* the same for the files that are kept beside it; "" without */
     const char    *verified;    /* JSON of the check it stood; "" without */
     const char    *written;     /* JSON of the output object, which has the result; "" without */
     const char    *called;      /* JSON: what came of telling its callback; "" without */

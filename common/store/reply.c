@@ -57,6 +57,7 @@ static const struct {
     {"lease", INTEGER, AT(lease_ms)},
     {"type", TEXT, AT(content_type)},
     {"blob", TEXT, AT(result_blob)},
+    {"files", TEXT, AT(files_blob)},
     {"verified", TEXT, AT(verified)},
     {"written", TEXT, AT(written)},
     {"called", TEXT, AT(called)},
@@ -119,6 +120,7 @@ static void read_nothing(struct record *record)
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->blocked = record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
     record->schedule = record->schedule_name = record->written = record->remarks = record->placed = "";
+    record->files_blob = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }

@@ -24,7 +24,6 @@ def test_its_worker_returns_the_files_of_calls(fleet, tmp_path, monkeypatch):
     gateway = fleet.start_gateway(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_PROGRAM_KEY_FILE=keys)
     with released(fleet):
         fleet.start_worker(MILLRACE_ENVIRONMENTS_FILE=environments, MILLRACE_KINDS="run", within=lacking("namespaces"))
-    for fresh in False, True:
-        with millrace.Executor(gateway.url, "one", collect=tmp_path / "out", fresh=fresh) as executor:
-            assert executor.submit(os.system, f"echo 1 > {fresh}").result() == 0
-    assert tree(tmp_path / "out") == {"False": "1", "True": "1"}
+    with millrace.Executor(gateway.url, "one", collect=tmp_path / "out") as executor:
+        assert executor.submit(os.system, "echo 1 > x").result() == 0
+    assert tree(tmp_path / "out") == {"x": "1"}

@@ -160,14 +160,17 @@ static int ask_for_file(const struct server *x, enum frame_type type)
 static int ask_for_room(void *ctx) { return ask_for_file(ctx, FRAME_ROOM); }
 static int ask_for_output(void *ctx) { return ask_for_file(ctx, FRAME_OUTPUT); }
 
-static void tell_kept(void *ctx, uint64_t bytes, const char *sum)
+static void tell_kept(void *ctx, uint64_t bytes, const char *sum, bool is_files)
 {
-    struct frame_kept kept = {.type = FRAME_KEPT, .is_new = sum != NULL, .bytes = bytes};
+    struct frame_kept kept = {.type = FRAME_KEPT, .is_new = sum != NULL, .is_files = is_files, .bytes = bytes};
 
     if (sum)
         memcpy(kept.sum, sum, sizeof(kept.sum));
     send_frame(ctx, &kept, sizeof(kept));
 }
+
+static void tell_state(void *ctx, uint64_t bytes, const char *sum) { tell_kept(ctx, bytes, sum, false); }
+static void tell_files(void *ctx, uint64_t bytes, const char *sum) { tell_kept(ctx, bytes, sum, true); }
 
 static struct checkpoint_files describe_checkpoint(const struct server *x, const struct frame_job *job, const int *fds)
 {
@@ -177,7 +180,8 @@ static struct checkpoint_files describe_checkpoint(const struct server *x, const
                                      .is_requested = &x->shared->is_wished,
                                      .ctx = (void *)x,
                                      .create = ask_for_room,
-                                     .commit = tell_kept};
+                                     .commit = tell_state,
+                                     .commit_files = tell_files};
 
     memcpy(files.restore_sum, job->state_sum, sizeof(files.restore_sum));
     return files;

@@ -471,7 +471,7 @@ enum step attempt_conclude(struct slot *s)
 {
     bool is_interrupted = interrupt_has_hit(s);
 
-    if ((s->done.err || s->done.is_continued || is_interrupted) && checkpoints_is_sealing(s))
+    if ((s->done.err || s->done.is_continued || s->done.report.files || is_interrupted) && checkpoints_is_sealing(s))
         return STEP_CONCLUDE;
     if (s->done.is_continued && checkpoints_is_sealed(s))
         return STEP_PAUSE;

@@ -6,6 +6,8 @@
  * The executor also asks for a blob by itself when the program has ended and the job will continue. A blob's name has
  * the job's id, its number and the fence, so the sweep keeps it while the record exists. The blob that the record names
  * is deleted only after the store has the name of the next one.
+ *
+ * The files that a completed program leaves take the same way. Their name goes to the store with the job's report.
  */
 #include "worker/slot/checkpoint.h"
 
@@ -30,6 +32,7 @@
 struct seal_call {
     struct slot *slot;
     int64_t      fence, number;
+    uint64_t     files_bytes; /* 0: it is a checkpoint */
     char         name[CHECKPOINT_BYTES];
 };
 
@@ -153,6 +156,9 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why, const stru
         log_event(EVENT_STATE_NOT_KEPT, LOG_TEXT("blob", call->name), LOG_TEXT("reason", why->detail));
     } else if (!is_current || call->number < s->lease.checkpoint.done) {
         remove_blob(s, call->name);
+    } else if (call->files_bytes) {
+        memcpy(k->files, call->name, sizeof k->files);
+        k->files_bytes = call->files_bytes;
     } else {
         k->took_ms = mono_ms() - k->requested_ms;
         s->lease.checkpoint.done = call->number;
@@ -181,6 +187,7 @@ void checkpoints_on_written(struct slot *s, const struct frame_kept *kept)
     }
     call = xcalloc(1, sizeof *call);
     *call = (struct seal_call){.slot = s, .fence = k->fence, .number = k->number};
+    call->files_bytes = kept->is_files ? kept->bytes : 0;
     snprintf(call->name, sizeof call->name, "%s", blob_writer_name(writer));
     k->sealing = k->number;
     blob_seal(writer, NULL, kept->sum, NULL, on_sealed, call);

@@ -13,6 +13,7 @@
 #include <time.h>
 
 #include "common/clock.h"
+#include "common/job/collected.h"
 #include "common/store/tally.h"
 #include "common/sys/proctree.h"
 #include "kinds/command/spec/variables.h"
@@ -278,27 +279,40 @@ void usage_report(struct slot *s, int status)
     end_report(s);
 }
 
-static void end_with_names(struct buf *out, const char names[REPORT_LOST_NAMES][REPORT_NAME_BYTES])
+typedef const char report_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
+
+/* The names of `more`, which may be NULL, fill the places that are left. */
+static void end_with_names(struct buf *out, report_names names, report_names more)
 {
+    int count = 0;
+
     buf_text(out, ",\"names\":[");
-    for (int i = 0; i < REPORT_LOST_NAMES && *names[i]; i++) {
-        buf_text(out, i ? "," : "");
-        buf_json_bytes(out, names[i], strnlen(names[i], REPORT_NAME_BYTES));
-    }
+    for (; names; names = more, more = NULL)
+        for (int i = 0; count < REPORT_LOST_NAMES && *names[i]; i++) {
+            buf_text(out, count++ ? "," : "");
+            buf_json_bytes(out, names[i], strnlen(names[i], REPORT_NAME_BYTES));
+        }
     buf_text(out, "]}");
 }
 
-/* Appends the members `lost`, `temporary` and `stderr` of the job's record, each after a comma. */
-static void put_remarks(struct buf *out, const struct program_report *report)
+/* Appends the members `files`, `lost`, `temporary` and `stderr` of the job's record, each after a comma.
+ * kept_bytes: of the blob with the report's files; 0: they are lost. */
+static void put_report(struct buf *out, const struct program_report *report, uint64_t kept_bytes)
 {
-    if (report->lost > 0) {
-        buf_printf(out, ",\"lost\":{\"count\":%lld,\"collectable\":%lld", (long long)report->lost,
-                   (long long)report->collectable);
-        end_with_names(out, report->lost_names);
+    uint64_t dropped = report->files > 0 && !kept_bytes ? (uint64_t)report->files : 0;
+
+    if (kept_bytes) {
+        buf_printf(out, ",\"files\":{\"count\":%lld,\"size\":%" PRIu64, (long long)report->files, kept_bytes);
+        end_with_names(out, report->files_names, NULL);
+    }
+    if (dropped || report->lost > 0) {
+        buf_printf(out, ",\"lost\":{\"count\":%" PRIu64 ",\"skipped\":%lld", dropped + (uint64_t)report->lost,
+                   (long long)report->skipped);
+        end_with_names(out, dropped ? report->files_names : report->lost_names, dropped ? report->lost_names : NULL);
     }
     if (report->temporary > 0) {
         buf_printf(out, ",\"temporary\":{\"count\":%lld", (long long)report->temporary);
-        end_with_names(out, report->temporary_names);
+        end_with_names(out, report->temporary_names, NULL);
     }
     if (report->stderr_bytes > 0) {
         buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);
@@ -309,19 +323,42 @@ static void put_remarks(struct buf *out, const struct program_report *report)
     }
 }
 
+/* Appends the remarks as a JSON string. Returns whether there are any. */
+static bool put_remarks(struct buf *out, struct slot *s, const struct program_report *report, uint64_t kept_bytes)
+{
+    struct buf remarks = {0};
+    bool       has_any;
+
+    put_report(&remarks, report, kept_bytes);
+    overcommit_put_remark(&remarks, s);
+    has_any = remarks.len;
+    buf_json_bytes(out, has_any ? remarks.data : "", remarks.len);
+    buf_free(&remarks);
+    return has_any;
+}
+
+/* Only the store knows whether the job's group has room for the blob, so it gets the remarks for both cases. */
+static void put_files(struct buf *out, struct slot *s, const struct program_report *report)
+{
+    buf_printf(out, ",\"files\":{\"blob\":\"%s\",\"bytes\":%" PRIu64 ",\"max\":%llu,\"remarks\":", s->checkpoints.files,
+               s->checkpoints.files_bytes, MIN(s->order.result_max, COLLECTED_KEPT_MAX));
+    (void)put_remarks(out, s, report, s->checkpoints.files_bytes);
+    buf_text(out, "}");
+}
+
 void usage_report_completed(struct slot *s, const struct program_report *report)
 {
-    struct buf *out = &s->usage.report, remarks = {0};
+    struct buf *out = &s->usage.report;
     bool        has_raised = report->raised > 0 && report->raised <= INT32_MAX;
 
-    put_remarks(&remarks, report);
-    overcommit_put_remark(&remarks, s);
-    if (!has_raised && !remarks.len && report->peak_bytes <= 0)
+    if (!attempt_kind(s)->runs_programs)
         return;
     out->len = 0;
     buf_text(out, "{\"remarks\":");
-    buf_json_bytes(out, remarks.len ? remarks.data : "", remarks.len);
-    buf_free(&remarks);
+    if (!put_remarks(out, s, report, 0) && !has_raised && report->peak_bytes <= 0)
+        return;
+    if (*s->checkpoints.files)
+        put_files(out, s, report);
     if (report->peak_bytes > 0)
         buf_printf(out, ",\"peak\":%lld", (long long)s->lease.peak_bytes);
     if (has_raised) {

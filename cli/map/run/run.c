@@ -187,12 +187,12 @@ static void leave_all(struct run *run)
     free(run->slots);
 }
 
-enum run_end map_run(const struct run_config *config, bool *has_begun, struct fault *why)
+enum run_end map_run(const struct run_config *config, bool *has_begun, bool *has_lost, struct fault *why)
 {
     struct run run = {.config = config, .why = why, .is_in_doubt = true, .position = config->state->position};
 
     run.batch = (struct batch){.plan = config->plan, .state = config->state, .ended = run_ended, .ctx = &run};
-    run.remarks = (struct remarks){.patience = config->patience, .remedy = "to get such files, write them into {out}"};
+    run.remarks = (struct remarks){.patience = config->patience, .remedy = "write them into {out}"};
     config->patience->progress = config->progress;
     window_init(&run);
     run.slots = xcalloc(run.window.most, sizeof *run.slots);
@@ -210,9 +210,15 @@ enum run_end map_run(const struct run_config *config, bool *has_begun, struct fa
         follow_close(&run);
     fetched_end(&run);
     progress_show(config->progress, mono_ms(), true);
+    if (run.remarks.has_kept)
+        remark(config->patience,
+               "runs wrote files outside {out}, which wait in the fleet; `millrace results %s --collect "
+               "'runs/{index}'` fetches them, and prints the results again",
+               config->state->group.id);
     remarks_end(&run.remarks, NULL);
     config->patience->progress = NULL;
     config->patience->fixed_ms = 0;
     *has_begun = run.has_begun;
+    *has_lost = run.remarks.has_lost;
     return run.stop;
 }

@@ -57,7 +57,7 @@ enum run_end {
 };
 
 /* Does all files of the plan that are to be done. All else is borrowed. why is filled for the last three ends.
- * has_begun: whether the gateway took a job, as far as can be known. */
-enum run_end map_run(const struct run_config *config, bool *has_begun, struct fault *why);
+ * has_begun: whether the gateway took a job, as far as can be known. has_lost: whether a job has lost files. */
+enum run_end map_run(const struct run_config *config, bool *has_begun, bool *has_lost, struct fault *why);
 
 #endif

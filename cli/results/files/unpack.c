@@ -154,7 +154,7 @@ static enum err on_begin(void *ctx, const struct untar_entry *entry, struct faul
 
     if (entry->type == UNTAR_HARD_LINK)
         return fault_set(why, ERR_BODY, "the archive has a hard link");
-    if (!strcmp(entry->path, COLLECTED_RESULT)) {
+    if (r->printed && !strcmp(entry->path, COLLECTED_RESULT)) {
         r->content = PRINTED;
         r->unpack->has_output |= entry->size > 0;
     } else if (!strcmp(entry->path, COLLECTED_SENT) && entry->size < sizeof r->sent) {
@@ -226,8 +226,9 @@ static struct ledger_job identify(const struct unpack *u, const json_t *job)
     return known;
 }
 
-enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
-                        const struct sink *printed)
+/* printed NULL: it is the archive beside the result. */
+static enum outcome read_archive(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
+                                 const struct sink *printed)
 {
     static const struct untar_callbacks callbacks = {on_begin, on_bytes, on_end};
     struct job_values                   values = {json_object_get(job, "values"), number, u->command};
@@ -239,19 +240,35 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
     if (!o && archive)
         (void)feed(&r, archive->data, archive->len);
     else if (!o)
-        o = job_stream_result(u->place.cli, text_of(job, "id"), &(struct sink){feed, &r});
+        o = job_stream(u->place.cli, text_of(job, "id"), printed ? "/result" : "/files", &(struct sink){feed, &r});
     place_end_run(&u->place);
     if (!o && interrupt_count())
         o = EXIT_INTERRUPTED;
     if (!o && !r.is_stopped && (r.why.err || untar_end(r.untar, &r.why)))
         o = give_up(EXIT_AWAY, "the gateway sent a damaged result: %s (job %s)", r.why.detail, text_of(job, "id"));
-    u->archives++;
-    u->has_output |= json_object_get(job, "lost") || json_object_get(job, "temporary");
     u->with_files += r.has_files;
     untar_free(r.untar);
     buf_free(&r.subfolder);
     buf_free(&r.named);
     return o;
+}
+
+enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
+                        const struct sink *printed)
+{
+    u->archives++;
+    return read_archive(u, job, number, archive, printed);
+}
+
+enum outcome unpack_kept(struct unpack *u, const json_t *job, int64_t number)
+{
+    u->has_output |= json_object_get(job, "lost") || json_object_get(job, "temporary");
+    if (!json_object_get(job, "files"))
+        return EXIT_OK;
+    if (u->pattern)
+        return read_archive(u, job, number, NULL, NULL);
+    u->with_files++;
+    return EXIT_OK;
 }
 
 enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title)
@@ -266,9 +283,8 @@ enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb
     if (u->archives && !u->with_files && !u->has_output)
         complain("no run left a file or printed anything; hidden files, such as .RData, and those in /tmp are not "
                  "collected");
-    if (u->pattern && u->archives < results)
-        o = give_up(EXIT_JOB, "%s%s ran without --collect, so no files were kept; start it again with%s",
-                    u->archives ? "a part of " : "", title, option);
+    if (u->pattern && results && !u->archives && !u->with_files && !u->has_output)
+        complain("%s has no files to collect: its runs left none, or ran with collect=0 or in place", title);
     if (u->place.failures)
         o = give_up(
             EXIT_LOCAL,

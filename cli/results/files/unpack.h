@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* unpack.h - splits the result of a job with collect=1 into what the job printed and its files, as it arrives. */
+/* unpack.h - places the files of jobs as they arrive: those in a result of collect=1, or those kept beside a result. */
 #ifndef MILLRACE_CLI_UNPACK_H
 #define MILLRACE_CLI_UNPACK_H
 
@@ -16,9 +16,9 @@ struct unpack {
     const char  *pattern;    /* borrowed: the value of --collect; NULL: files stay in the fleet */
     const char  *command;    /* borrowed: as in struct job_values */
     struct place place;      /* its folder is the part of the pattern before the placeholders */
-    int64_t      archives;   /* jobs that were read */
-    int64_t      with_files; /* those of them that have any */
-    bool         has_output; /* one of them has a result, or has lost a file, which is reported anyway */
+    int64_t      archives;   /* results of collect=1 that were read */
+    int64_t      with_files; /* jobs that have any */
+    bool         has_output; /* an archive has a result, or a job has lost a file, which is reported anyway */
     bool         has_told_hidden, has_told_removed, has_told_unsaved;
 };
 
@@ -38,8 +38,11 @@ bool unpack_is_archive(const json_t *job);
 enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, const struct buf *archive,
                         const struct sink *printed);
 
-/* Reports files that wait in the fleet, could not be written (EXIT_LOCAL), or were not kept (EXIT_JOB). results: how
- * many jobs gave one. `millrace VERB TITLE` fetches them again. Also warns of old files in new Zarr arrays. */
+/* Call for each job that has a result. Places the files that are kept beside that, or counts them without a pattern. */
+enum outcome unpack_kept(struct unpack *u, const json_t *job, int64_t number);
+
+/* Reports files that wait in the fleet, or could not be written (EXIT_LOCAL). results: how many jobs gave one.
+ * `millrace VERB TITLE` fetches them again. Also warns of old files in new Zarr arrays. */
 enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title);
 
 /* Returns " --collect PATTERN", quoted for a shell, or "" for NULL. Owned. */

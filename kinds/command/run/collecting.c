@@ -155,6 +155,17 @@ enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct
     return e;
 }
 
+/* Without collect=1 each attempt starts with the sent files alone, so the checkpoint only notes that it lacks some. */
+enum err collecting_save_name(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why)
+{
+    struct run        *r = ctx;
+    struct written_tar tar = {.put = put_bytes, .ctx = put_ctx, .why = why};
+
+    if (!*r->unsaved && !keeping_find(r))
+        return ERR_OK;
+    return written_tar_add_text(&tar, SAVED UNSAVED_FILE, *r->unsaved ? r->unsaved : r->written.names[0]);
+}
+
 static void take_unsaved(struct run *r)
 {
     int fd = openat(r->folder.fd, UNSAVED_FILE, OPEN_FILE);

@@ -33,6 +33,7 @@
 
 #define READ_BYTES (64UL * 1024)
 #define LEFTOVERS_MS 50 /* between two checks of leftover processes; the first ones come faster */
+#define WRITERS_MS (2000L * LEFTOVERS_IDLE_S) /* longer than an idle process holds a job */
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
 #define LANDLOCK_VARIABLES 4
@@ -182,12 +183,13 @@ static enum err approve_state(void *ctx) { return integrity_after(ctx, ERR_OK); 
 static enum err prepare_folder(struct run *r)
 {
     const struct launch *l = r->launch;
-    struct state_extra   written = {collecting_save, collecting_restore, r};
+    struct state_extra   written = {l->collects ? collecting_save : collecting_save_name, collecting_restore, r,
+                                    l->collects};
     enum err             e = l->sandbox ? make_folder(r, SANDBOX_WORK) : ERR_OK;
 
     if (!e)
         e = state_restore(&r->state, r->task->checkpoint_files, &r->folder,
-                          l->collects ? written : (struct state_extra){0}, &r->task->why);
+                          l->collects || l->keeps ? written : (struct state_extra){0}, &r->task->why);
     r->state.approval = (struct state_approval){approve_state, r};
     if (!e && l->makes_result_folder)
         e = make_folder(r, FOLDER_OUT "/" LAUNCH_RESULT);
@@ -381,27 +383,48 @@ static void warn(struct run *r, char *line)
     free(line);
 }
 
+static void watch_folder(struct run *r, const char *name)
+{
+    struct leftovers *l = &r->leftovers;
+    char              home[PATH_MAX] = SANDBOX_HOME;
+
+    l->folder = openat(r->folder.fd, name, OPEN_FOLDER);
+    if (!sandbox_has_namespaces(r->launch->sandbox))
+        (void)!realpath(r->folder.path, home);
+    snprintf(l->path, sizeof l->path, "%.4000s/%s/", home, name);
+}
+
+/* Called when no process can add to the result. If standard output was all that we watched, one may still write the
+ * files that will be kept, as in `tool > >(gzip > a.gz)`. Nobody has asked for those, so it gets only a short time. */
+static bool await_writers(struct run *r)
+{
+    if (!r->launch->keeps || !r->top || r->leftovers.folder >= 0 || r->writers_ms)
+        return false;
+    r->has_no_files = !keeping_find(r);
+    if (r->has_no_files)
+        return false;
+    r->leftovers = (struct leftovers){.ancestor = r->top, .work = openat(r->folder.fd, SANDBOX_WORK, OPEN_FOLDER)};
+    watch_folder(r, FOLDER_OUT);
+    r->writers_ms = mono_ms() + WRITERS_MS;
+    return true;
+}
+
 /* Called when the program itself has exited. Its leftover processes matter only if a result or state will be read. */
 static void begin_leftovers(struct run *r, const struct guard_report *report)
 {
     struct leftovers *l = &r->leftovers;
     bool              has_paused = WIFEXITED(report->status) && WEXITSTATUS(report->status) == STATE_CONTINUED;
-    const char       *name = has_paused ? FOLDER_STATE : FOLDER_OUT;
-    char              home[PATH_MAX] = SANDBOX_HOME;
     struct stat       pipe;
 
     if (report->status && !has_paused)
         return;
+    r->top = has_paused ? 0 : report->top;
     if (r->launch->collects)
         l->work = openat(r->folder.fd, SANDBOX_WORK, OPEN_FOLDER);
-    if (has_paused || r->launch->collects || r->launch->in_place || r->command->output != OUTPUT_STDOUT) {
-        l->folder = openat(r->folder.fd, name, OPEN_FOLDER);
-        if (!sandbox_has_namespaces(r->launch->sandbox))
-            (void)!realpath(r->folder.path, home);
-        snprintf(l->path, sizeof l->path, "%.4000s/%s/", home, name);
-    } else if (fstat(r->guard.out, &pipe) == 0) { /* fails if the pipe is closed: no writer is left */
+    if (has_paused || r->launch->collects || r->launch->in_place || r->command->output != OUTPUT_STDOUT)
+        watch_folder(r, has_paused ? FOLDER_STATE : FOLDER_OUT);
+    else if (fstat(r->guard.out, &pipe) == 0) /* fails if the pipe is closed: no writer is left */
         l->pipe = pipe.st_ino;
-    }
     l->ancestor = l->pipe || l->folder >= 0 ? report->top : 0;
     if (l->ancestor && r->task->has_leftovers)
         atomic_store(r->task->has_leftovers, true);
@@ -425,7 +448,14 @@ static void check_leftovers(struct run *r)
                  "millrace: killed more than %d processes that the program had left running. If the result needs them, "
                  "end the script with `wait`\n",
                  LEFTOVERS_MAX));
-    if (verdict != LEFTOVERS_WAIT) {
+    if (verdict == LEFTOVERS_NONE && await_writers(r))
+        return;
+    r->has_killed_writer = verdict == LEFTOVERS_WAIT && r->writers_ms && now_ms >= r->writers_ms;
+    if (r->has_killed_writer)
+        warn(r, xprintf("millrace: killed '%s', which was still running after the program had ended, so the files may "
+                        "not be whole and are not kept. Stop it, or end the script with `wait`\n",
+                        l->name));
+    if (verdict != LEFTOVERS_WAIT || r->has_killed_writer) {
         l->ancestor = 0;
         guard_finish(&r->guard);
         return;
@@ -523,7 +553,7 @@ static enum err read_report(struct run *r, struct guard_report *report, bool *is
     if (*is_last)
         return ERR_OK;
     begin_leftovers(r, report);
-    if (!r->leftovers.ancestor)
+    if (!r->leftovers.ancestor && !await_writers(r))
         guard_finish(&r->guard);
     return ERR_OK;
 }
@@ -576,9 +606,10 @@ static void note_lost_at_pause(struct run *r)
     const struct program_report *report = &r->task->report;
 
     remarks_report_lost(r);
-    if (report->lost)
+    if (report->files || report->lost)
         note(r, xprintf("millrace: the next attempt will not find files such as %s; write them to {state}%s\n",
-                        report->lost_names[0], report->collectable ? ", or use --collect" : ""));
+                        report->files ? report->files_names[0] : report->lost_names[0],
+                        report->files ? ", or use --collect" : ""));
 }
 
 /* A program is continued only if it asks for that and has saved new state; otherwise it would repeat the same work. */
@@ -586,9 +617,12 @@ static bool has_paused(struct run *r, const struct guard_report *report, enum er
 {
     if (report->fault.err || !WIFEXITED(report->status) || WEXITSTATUS(report->status) != STATE_CONTINUED)
         return false;
-    *e = state_save_last(&r->state, &r->task->why);
+    if (r->launch->collects || (r->launch->keeps && keeping_find(r)))
+        *e = state_save_last(&r->state, &r->task->why);
+    else
+        *e = state_save(&r->state, &r->task->why);
     r->task->is_continued = !*e && r->state.is_new;
-    if (r->task->is_continued && r->launch->is_sent)
+    if (r->task->is_continued && (r->launch->collects || r->launch->keeps))
         note_lost_at_pause(r);
     return *e || r->task->is_continued;
 }
@@ -629,7 +663,9 @@ static enum err run_to_end(struct run *r)
         e = collect_output_folder(r);
     else if (!e && r->launch->collects)
         e = collecting_finish(r, -1);
-    if (!e && r->launch->is_sent) {
+    if (!e && r->launch->keeps)
+        keeping_finish(r);
+    if (!e && (r->launch->collects || r->launch->keeps)) {
         remarks_report_lost(r);
         remarks_report_temporary(r);
     }
@@ -713,6 +749,7 @@ void launch_end(struct run *r)
     buf_free(&r->victim.candidates);
     buf_free(&r->buffers.threads);
     lost_free(&r->lost);
+    lost_free(&r->written);
     proctree_free(&r->guard_tree);
     proctree_free(&r->warm_tree);
 }

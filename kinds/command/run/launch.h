@@ -27,8 +27,9 @@ struct launch {
     bool                     may_be_folder; /* the program may create a folder in place of the output file */
     bool                     makes_result_folder; /* {out} exists as a folder when the program starts */
     bool                     wants_tar;           /* even for a single output file */
-    bool                     is_sent;             /* the report has its lost files and standard error */
+    bool                     is_sent;             /* the report has its standard error */
     bool                     collects;            /* the result also has the files that it wrote */
+    bool                     keeps;               /* a blob beside the result has them */
     const void              *ctx;
     /* Returns the program and its arguments, owned by the caller. */
     char **(*argv)(const struct launch *l, const struct args *args, const struct places *places);

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* launch_impl.h - the parts of launch.c with which kept.c supervises a program over several jobs, memory.c limits
- * it, and failure.c, collecting.c and remarks.c make the outcome of a run. */
+ * it, and failure.c, collecting.c, keeping.c and remarks.c make the outcome of a run. */
 #ifndef MILLRACE_COMMAND_LAUNCH_IMPL_H
 #define MILLRACE_COMMAND_LAUNCH_IMPL_H
 
@@ -74,6 +74,11 @@ struct run {
     struct written_origin origin;    /* of the working directory */
     struct spool          spool;     /* standard output, if files are collected */
     struct lost           lost;
+    struct lost           written;           /* the files to keep beside the result */
+    bool                  has_no_files;      /* the search for them was made after the last write, and found none */
+    pid_t                 top;               /* of the guard's report of a program that has succeeded; else 0 */
+    int64_t               writers_ms;        /* monotonic: the end of a wait for the sake of those files alone; or 0 */
+    bool                  has_killed_writer; /* at that time */
     struct buf            failed_files;      /* the lines that end the output of its error */
     char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */
     struct tail           stderr_tail;       /* `tail` also has our notes, and standard output if the job has {out} */
@@ -159,7 +164,13 @@ enum err collecting_finish(struct run *r, int out) MUST_CHECK;
 
 /* The functions of a struct state_extra whose ctx is the run. The folders to restore must exist and be empty. */
 enum err collecting_save(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why) MUST_CHECK;
+enum err collecting_save_name(void *ctx, tar_put_fn *put_bytes, void *put_ctx, struct fault *why) MUST_CHECK;
 enum err collecting_restore(void *ctx, int state, struct fault *why) MUST_CHECK;
+
+/* ---- keeping.c ---- */
+
+bool keeping_find(struct run *r);   /* sets `written` and `lost` anew; returns whether there is a file to keep */
+void keeping_finish(struct run *r); /* after all processes have ended */
 
 /* ---- remarks.c: these add to the report of a sent program that has not failed ---- */
 

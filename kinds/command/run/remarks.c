@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* remarks.c - reports what the result of a sent program does not show: files that are lost, and standard error. */
+/* remarks.c - reports what the result of a sent program does not show: kept and lost files, and standard error. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,18 +50,22 @@ void remarks_show_name(const struct run *r, const char *name, char out[REPORT_NA
     buf_free(&text);
 }
 
+static void show_names(const struct run *r, const struct lost *files, char out[REPORT_LOST_NAMES][REPORT_NAME_BYTES])
+{
+    for (int i = 0; i < REPORT_LOST_NAMES && files->names[i]; i++)
+        remarks_show_name(r, files->names[i], out[i]);
+}
+
 void remarks_report_lost(struct run *r)
 {
     struct program_report *report = &r->task->report;
 
-    if (!r->launch->collects) {
-        lost_add_folder(&r->lost, "", r->folder.fd, SANDBOX_WORK, &r->origin);
-        report->collectable = r->lost.count - r->lost.hidden;
-    }
     find_outside(r);
+    report->files = r->written.count;
+    show_names(r, &r->written, report->files_names);
     report->lost = r->lost.count;
-    for (int i = 0; i < REPORT_LOST_NAMES && r->lost.names[i]; i++)
-        remarks_show_name(r, r->lost.names[i], report->lost_names[i]);
+    report->skipped = r->lost.skipped;
+    show_names(r, &r->lost, report->lost_names);
 }
 
 /* folder: taken; or -1. */
@@ -84,8 +88,7 @@ void remarks_report_temporary(struct run *r)
     find_temporary(r, &found, openat(r->folder.fd, FOLDER_TMP, OPEN_FOLDER), "/tmp");
     find_temporary(r, &found, descriptors_receive(r->shm_socket), "/dev/shm");
     report->temporary = found.count;
-    for (int i = 0; i < REPORT_LOST_NAMES && found.names[i]; i++)
-        remarks_show_name(r, found.names[i], report->temporary_names[i]);
+    show_names(r, &found, report->temporary_names);
     lost_free(&found);
 }
 

@@ -114,6 +114,7 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
          .wants_tar = sent_wants_tar(task->args),
          .is_sent = true,
          .collects = sent_collects(task->args),
+         .keeps = sent_keeps_files(task->args) && !task->process,
          .ctx = j,
          .argv = make_argv,
     };

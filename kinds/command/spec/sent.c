@@ -61,8 +61,9 @@ static const struct param params[] = {
     [ROW_BUILD] = {"build", PARAM_TEXT, 1, 16, false, NAN, "",
                    "instead of arg: builds the packages that the input lists, in the format requirements, project, "
                    "script, lock, script-lock or pylock"},
-    [ROW_COLLECT] = {"collect", PARAM_INT, 1, 1, false, NAN, "",
-                     "1: the result is a tar that also has the files that the program wrote"},
+    [ROW_COLLECT] = {"collect", PARAM_INT, 0, 1, false, NAN, "",
+                     "1: the result is a tar that also has the files that the program wrote. 0: they are deleted. "
+                     "Otherwise they are kept beside the result"},
     [ROW_DATA] = {"data", PARAM_LIST, 1, PARAMS_REST_BYTES - 6, false, NAN, "",
                   "id of data that was sent, or [PATH=]s3://BUCKET/KEY: read-only files in the working directory"},
     [ROW_LOCALE] = {"locale", PARAM_LIST, 0, 100, false, NAN, "",
@@ -91,7 +92,9 @@ bool sent_mentions(const struct args *args, const char *text)
 
 bool sent_wants_tar(const struct args *args) { return args_text(args, ROW_OUTPUT) != NULL; }
 
-bool sent_collects(const struct args *args) { return !isnan(args->real[ROW_COLLECT]); }
+bool sent_collects(const struct args *args) { return args->real[ROW_COLLECT] > 0; }
+
+bool sent_keeps_files(const struct args *args) { return isnan(args->real[ROW_COLLECT]); }
 
 /* Returns the position of {state} if the whole argument has the form [--NAME=]{state}[/PATH], else NULL. Inside program
  * text, "{state}" may mean something else. */

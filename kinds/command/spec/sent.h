@@ -55,6 +55,9 @@ bool sent_wants_tar(const struct args *args);
 /* True if the result also has the files that the program wrote (common/job/collected.h). */
 bool sent_collects(const struct args *args);
 
+/* Whether the job has no `collect`, so that these files are kept beside its result. */
+bool sent_keeps_files(const struct args *args);
+
 /* True if an argument has the placeholder {state}. */
 bool sent_has_state(const struct args *args);
 

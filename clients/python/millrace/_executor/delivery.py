@@ -272,6 +272,8 @@ class Delivery:
                            discards=self.options.discards_files)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
         parameters["process"] = None if self._is_old_fleet else self._process
+        if not self._process:
+            parameters["collect"] = 0  # calls return their files themselves, so nobody would read the blob
         if self.collector and parameters["process"]:
             parameters["process"] += f"-{self.collector.kept.generation}"
         parameters.pop("name", None)  # the worker looks for the body under its default name

@@ -150,6 +150,8 @@ class Sender:
         setup = setup_of(delivery, version, parameters, uuid.uuid4().hex)
         self._versions[setup.submit] = version
         parameters["process"] = None if options.is_fresh else setup.submit
+        if options.is_fresh:
+            parameters["collect"] = 0  # calls return their files themselves, so nobody would read the blob
         packs = Packs(self, jobs, setup, group.id)
         lines: list[dict[str, Any]] = []
         for count, (job, files) in enumerate(packs.upload(parameters["data"]), 1):

@@ -68,8 +68,9 @@ fetched = function()
     -- ---- one result ----
 
     function t.blobs_of(id)
-        local r = call('HMGET', 'job:' .. id, 'blob', 'ties')
+        local r = call('HMGET', 'job:' .. id, 'blob', 'ties', 'files')
         local names = {r[1] or nil}
+        names[#names + 1] = r[3] or nil
         for i, fence in ipairs(r[2] and rare().tile_fences(id) or {}) do
             names[#names + 1] = id .. '-' .. (i - 1) .. '-' .. fence
         end
@@ -112,7 +113,7 @@ fetched = function()
             return needs().keep_job(id)
         end
         spend(t.blobs_of(id), at or now + SUBMIT_MS)
-        call('HDEL', key, 'blob', 'layout')
+        call('HDEL', key, 'blob', 'layout', 'files', 'files-bytes')
         if not call('ZSCORE', 'done:' .. r[1], id) then
             call('HDEL', key, 'out')
             call('DEL', 'out:' .. id)
@@ -180,9 +181,13 @@ fetched = function()
     end
 
     -- Marks a completed job's result as fetched. A result larger than `max` is removed at once, and displaces no other.
+    -- A job with kept files is not marked, because the client may not have those.
     function t.mark(id, max)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'bytes', 'sender', 'expires', 'kept-until')
+        local r = call('HMGET', key, 'bytes', 'sender', 'expires', 'kept-until', 'files')
+        if r[5] then
+            return
+        end
         call('HSET', key, 'spare', now)
         if r[4] then
             needs().end_extension(id)

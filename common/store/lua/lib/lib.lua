@@ -36,7 +36,8 @@
 --                   The first line of detail is the cause; a second line, if any, is the detail that clients see
 --     tail          the last lines of the program, if the last attempt ended without a result
 --     raised, raised-cause   of a completed job: calls that raised an exception, and one of the exceptions
---     remarks       of a completed job: the JSON members `lost` and `stderr`, each after a comma
+--     remarks       of a completed job: JSON members such as `lost` and `stderr`, each after a comma
+--     files, files-bytes   the blob with the files that are kept beside the result. A group has the sum of the bytes
 --     finished, type, bytes   time of the end; content type and size of the result; verified: JSON of its check
 --     out           the result, if it has at most 64 bytes; blob: its name, if it is a blob
 --     written       JSON of the output object, if the result is one; upload: its multipart upload (objects.lua)
@@ -107,7 +108,7 @@
 --   listeners       since when a client follows events, 60 s; `events` is then a stream of the jobs' new states
 --
 -- An owner's `born` may have `ended`: status, cpu, peak, said, cause and tail of an attempt without a result, or raised
--- with cause, remarks and peak, of one with a result.
+-- with cause, remarks, files and peak, of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended. But idem: and work:request: outlast an unconfirmed record, whose message may still arrive.

@@ -309,9 +309,27 @@ rare = function()
         end
     end
 
-    -- Records the peak, the remarks and the calls that raised, before the job completes. born: the owner's.
+    -- Gives a job the blob with its files, if its group has room for that. Returns whether it did.
+    local function keep_files(id, files)
+        local group = call('HGET', 'job:' .. id, 'group')
+        if group and call('EXISTS', 'set:' .. group) == 1 then
+            local bytes = math.max(files.bytes, 4096) -- a file takes at least a block
+            if (call('HGET', 'set:' .. group, 'files-bytes') or 0) + bytes > files.max then
+                call('ZADD', 'spent', (clock()), files.blob)
+                return false
+            end
+            call('HINCRBY', 'set:' .. group, 'files-bytes', string.format('%d', bytes))
+        end
+        call('HSET', 'job:' .. id, 'files', files.blob, 'files-bytes', string.format('%d', files.bytes))
+        return true
+    end
+
+    -- Records the peak, the files, the remarks and the calls that raised, before the job completes. born: the owner's.
     function t.record_report(id, born)
         local e = cjson.decode(born).ended
+        if e and e.files and keep_files(id, e.files) then
+            e.remarks = e.files.remarks
+        end
         if e and (e.remarks or '') ~= '' then
             call('HSET', 'job:' .. id, 'remarks', e.remarks)
         end

@@ -43,10 +43,14 @@ surplus = function()
     end
 
     local function sizes_of(id)
-        local r = call('HMGET', 'job:' .. id, 'state', 'bytes', 'blob', 'written', 'sender', 'blobs', 'raised')
+        local r = call('HMGET', 'job:' .. id, 'state', 'bytes', 'blob', 'written', 'sender', 'blobs', 'raised',
+                       'files-bytes')
         local result, input = r[1] == 'completed' and not r[4] and tonumber(r[2]) or 0, call('STRLEN', 'in:' .. id)
         local uploads = r[6] and (r[1] ~= 'completed' or r[7]) and 0 or nil
         local sizes = {all = 0, disk = r[3] and result or uploads, uploads = uploads, inputs = input > 0 and input or nil}
+        if r[8] then
+            sizes.disk, result = (sizes.disk or 0) + r[8], result + r[8]
+        end
         if r[5] and result + input > 0 then
             sizes['key:' .. r[5]] = result + input
         end
@@ -130,13 +134,14 @@ surplus = function()
     end
 
     local function delete_job(id, cause, freed)
-        local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised')
+        local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised', 'files')
         local has_inputs = r[6] ~= 'completed' or r[7]
         evicted().note({id}, evicted().UNFETCHED, cause)
         evicted().delete({id})
         evicted().count_in(r[5])
         release_inputs(id, has_inputs and r[3] or '', r[4] or '', freed)
-        for name in string.gmatch((r[1] or '') .. ' ' .. (r[6] == 'failed' and r[2] or ''), '%S+') do
+        local names = table.concat({r[1] or '', r[8] or '', r[6] == 'failed' and r[2] or ''}, ' ')
+        for name in string.gmatch(names, '%S+') do
             call('ZADD', 'spent', now, name)
             freed[#freed + 1] = call('EXISTS', 'blob:' .. name) == 0 and name or nil
         end

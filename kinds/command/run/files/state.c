@@ -137,7 +137,7 @@ static enum err write_tar(const struct state *s, const struct filelist *f, int f
         e = s->approval.check(s->approval.ctx);
     if (e == ERR_RESULT_LARGE)
         fault_set(why, e, "the state folder%s exceeds the limit of %llu bytes",
-                  s->extra.save ? " with the files to collect" : "", (unsigned long long)io->bytes_max);
+                  s->extra.is_large ? " with the files to collect" : "", (unsigned long long)io->bytes_max);
     else if (e && file.why.err)
         *why = file.why;
     if (e)
@@ -175,7 +175,7 @@ enum err state_save(struct state *s, struct fault *why)
 
 enum err state_save_last(struct state *s, struct fault *why)
 {
-    if (s->extra.save && s->is_new)
+    if (s->is_new)
         s->fingerprint[0] = '\0';
     return state_save(s, why);
 }

@@ -17,6 +17,7 @@ struct state_extra {
     enum err (*save)(void *ctx, tar_put_fn *put, void *put_ctx, struct fault *why); /* adds them to the tar */
     enum err (*restore)(void *ctx, int state, struct fault *why); /* moves them out of the unpacked state folder */
     void *ctx;
+    bool  is_large; /* they may be why a checkpoint exceeds its limit */
 };
 
 /* Is called for each chunk of a checkpoint, unless on_write is NULL. */

@@ -64,8 +64,10 @@ static enum err put_digest(const struct written_tar *t, const struct written_ent
 
 static enum err skip(const struct written_tar *t, const struct written_entry *entry)
 {
-    if (t->lost)
+    if (t->lost) {
         lost_add(t->lost, t->lost_prefix, entry->path);
+        t->lost->skipped += entry->type == WRITTEN_HIDDEN || entry->type == WRITTEN_LINK;
+    }
     return ERR_OK;
 }
 

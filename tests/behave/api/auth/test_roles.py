@@ -41,6 +41,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("POST", "/hosts/{id}/drain"): (OPERATE, "host"),
     ("GET", "/workers/{id}/drain"): (WATCH, "worker"),
     ("GET", "/jobs/{id}/result"): (SEE, "job"),
+    ("GET", "/jobs/{id}/files"): (SEE, "job"),
     ("GET", "/jobs/{id}/output"): (SEE, "job"),
     ("GET", "/jobs/{id}/why"): (SEE, "job"),
     ("GET", "/jobs/{id}/states"): (SEE, "job"),

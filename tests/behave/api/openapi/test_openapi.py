@@ -502,8 +502,15 @@ def program_calls(client):
     client("PUT", "/packages", 409, query="result=" + client.end(client.submit("/jobs/run", "arg=false")))
     group = client("POST", "/groups", 201).json()["id"]
     for line in "echo+raised+2+KeyError+>%263", "exit+1", "exit+2", "exit+3", "echo+>a&collect=1", \
-            "echo+>a;echo+>/tmp/a;echo+>{out};echo+socket:+Permission+denied+>%262":
-        client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
+            "echo+>a;echo+>.a;echo+>/tmp/a;echo+>{out};echo+socket:+Permission+denied+>%262":
+        writer = client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
+    etag = client("GET", "/jobs/{id}/files", 200, writer).headers["ETag"]
+    for status, headers in ((206, {"Range": "bytes=0-9"}), (304, {"If-None-Match": etag}), (412, {"If-Match": '"x"'}),
+                            (416, {"Range": "bytes=999999-"})):
+        client("GET", "/jobs/{id}/files", status, writer, headers=headers)
+    client("GET", "/jobs/{id}/files", 400, writer, "no_such=1")
+    for status, job in (404, NO_ID), (409, first["id"]), (410, echoed):
+        client("GET", "/jobs/{id}/files", status, job)
     assert client("GET", "/jobs", 200, query="raised=1").json()["jobs"][0]["raised"]["calls"] == 2
     assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():

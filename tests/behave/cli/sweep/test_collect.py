@@ -117,9 +117,9 @@ def test_sent_file_removed_before_a_checkpoint__is_there_again_with_one_warning(
 
 @pytest.mark.not_core
 def test_hidden_file__does_not_use_up_the_warning_of_lost_files(client, name):
-    sweep(client, f"--name {name}", "touch $1", ".one", ".one", "two")
-    told = client.run("results", name).stderr
-    assert told.count("not kept: .one; hidden") == told.count("not kept: two; to get") == 1
+    sweep(client, f"--name {name}", "touch $1", ".one", ".one", "../two", status=JOB)
+    told = client.run("results", name, status=JOB).stderr
+    assert told.count("not kept: .one; hidden") == told.count("not kept: ../two. Only") == 1
 
 
 @pytest.mark.not_core
@@ -263,19 +263,34 @@ def test_wrong_options__are_refused(client, options, status, told):
 # ---- remarks
 
 
-def test_lost_files__are_reported_once_by_each_verb(client, here, name):
+def test_files_without_collect__wait_for_the_command_that_each_verb_names(client, here):
+    (here / "in").mkdir()
+    (here / "in" / "a").write_text("a")
+    ended = sweep(client, "", "echo $1 | tee x$1", 1, 2)
+    assert ended.stdout == follow(client, ended, "results").stdout == "1\n2\n"
+    follow(client, client.run("run", "--", "sh", "-c", "echo 3 > x3", input=""), "result")
+    follow(client, client.run("map", "in", "out", "--", "sh", "-c", "tee x4"), "results")
+    assert {name: text for name, text in tree(here).items() if not name.startswith(("in/", "out/"))} == {
+        "x1": "1", "x2": "2", "x3": "3", "runs/1/x4": "a"}
+
+
+@pytest.mark.not_core(but=["outside"])
+@pytest.mark.parametrize(("write", "path"), [("touch", "../lost"), ("truncate -s 257M", "lost")],
+                         ids=["outside", "large"])
+def test_lost_files__fail_each_verb_after_the_results(client, here, name, write, path):
     (here / "in").mkdir()
     for one in "ab":
         (here / "in" / one).write_text(one)
-    script = "echo 1 | tee lost.csv"
-    for ended in (sweep(client, f"--name {name}", script, 1, 2), client.run("results", name),
-                  client.run("wait", name), client.run("status", name),
-                  client.run("wait", *re.findall(r'"id":"(.+?)"', client.out("results", name, "--json"))),
-                  client.run("run", "--", "sh", "-c", script, input=""),
-                  client.run("map", "in", "out", "--", "sh", "-c", script)):
-        assert ended.stderr.count("not kept: lost.csv") == 1
-    ended = client.run("results", name, "--collect", ".", status=JOB)
-    assert ended.stdout == "1\n1\n" and "ran without --collect" in ended.stderr
+    script = f"{write} {path}; echo 1"
+    started = sweep(client, f"--name {name}", script, 1, 2, status=JOB)
+    ids = re.findall(r'"id":"(.+?)"', client.run("results", name, "--json", status=JOB).stdout)
+    for ended in (started, client.run("results", name, "--collect", ".", status=JOB), client.run("status", name),
+                  client.run("wait", name, status=JOB), client.run("wait", *ids, status=JOB),
+                  client.run("run", "--", "sh", "-c", script, input="", status=JOB),
+                  client.run("map", "in", "out", "--", "sh", "-c", script, status=JOB)):
+        assert ended.stderr.count(f"not kept: {path}.") == ended.stderr.count("collect=0") == 1
+    assert started.stdout == "1\n1\n" and "`--collect .`" in started.stderr
+    assert not warnings(sweep(client, "--param collect=0", script, 1))
 
 
 @pytest.mark.not_core
@@ -283,9 +298,9 @@ def test_lost_files__are_reported_once_by_each_verb(client, here, name):
 def test_lost_file__is_reported_before_its_result_is_due(client, fleet, name, words, printed):
     ann = Caller(fleet, "ann")
     ann.made("POST", f"/groups?name={name}&size=2")
-    ann.made("POST", f"/jobs/run?group={name}&index=2&arg=touch&arg=x")
+    ann.made("POST", f"/jobs/run?group={name}&index=2&arg=touch&arg=../x")
     with client.start(*words, name) as process:
-        assert any("not kept: x" in line for line in process.stderr)
+        assert any("not kept: ../x" in line for line in process.stderr)
         ann.made("POST", f"/jobs/run?group={name}&index=1&arg=echo&arg=first")
         assert process.communicate(timeout=120)[0] == printed
 

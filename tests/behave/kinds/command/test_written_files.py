@@ -1,16 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""With collect=1 the result has the files that a program wrote. The record names those that are lost, and has the end
-of standard error."""
+"""The files that a program wrote are kept beside its result, or with collect=1 in it. The record names those that are
+lost, and has the end of standard error."""
 
 import hashlib
 import io
 import json
 import tarfile
 import urllib.parse
+from pathlib import Path
 
 import pytest
 from run_jobs import KEY, SERVE, failed, run, submit
 
+from harness import eventually
 from lacking import LANDLOCK
 from local_shell import SANDBOXES, no_workers, pack, send  # noqa: F401 (fixture)
 from shell_lines import Link
@@ -107,7 +109,7 @@ def test_what_cannot_be_collected_is_named(fleet):
     line = "ln -s /usr abs; ln -s ../in up; ln -s old/../.. via; touch ~/x; mkdir -p $(printf 'z/%.0s' $(seq 70))"
     record = shell(fleet, line, collect=1)
     assert entries(fleet, record) == {RESULT: ""}
-    assert record["lost"] == {"count": 5, "collectable": 0, "names": ["abs", "up", "via"]}
+    assert record["lost"] == {"count": 5, "skipped": 3, "names": ["abs", "up", "via"]}
 
 
 @pytest.mark.not_core
@@ -115,7 +117,7 @@ def test_hidden_files_are_named_and_a_folder_counts_once(fleet):
     line = "mkdir .millrace; touch .millrace/result .millrace/x old/.x {out}/.y ~/.history"
     record = shell(fleet, line, collect=1)
     assert entries(fleet, record) == {RESULT: ""}
-    assert record["lost"] == {"count": 3, "collectable": 0, "names": [".millrace", "old/.x", "{out}/.y"]}
+    assert record["lost"] == {"count": 3, "skipped": 3, "names": [".millrace", "old/.x", "{out}/.y"]}
 
 
 @pytest.mark.not_core(but=["namespaces"])
@@ -152,6 +154,7 @@ def test_a_pause_saves_the_files_written_since_the_last_checkpoint(fleet):
 def test_without_collect_a_pause_names_the_lost_files_in_the_output(fleet):
     record = shell(fleet, '[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n" part1; exit 85; }')
     assert "such as part1" in fleet.call("GET", f"/jobs/{record['id']}/output").text
+    assert record["lost"]["names"] == ["part1"] and "files" not in record
 
 
 @pytest.mark.not_core
@@ -169,7 +172,7 @@ def test_large_data_is_neither_collected_nor_lost(fleet):
         query = urllib.parse.urlencode({"arg": ["sh", "-ec", line], "data": data, **params}, doseq=True)
         return fleet.wait_end(fleet.call("POST", f"/jobs/run?{query}", headers=KEY).json()["id"])
 
-    assert with_data("cat in/big many/7 > x")["lost"]["names"] == ["x"]
+    assert with_data("cat in/big many/7 > x")["files"]["names"] == ["x"]
     line = '[ -e in/copy ] || { cp -p in/big in/copy; touch "$MILLRACE_STATE/n"; exit 85; }; cat in/big'
     assert entries(fleet, with_data(line, collect=1)) == {RESULT: "data", "in/copy": "data"}
     assert entries(fleet, with_data("touch x in/x; rm in/big || printf mounted", collect=1)) in (
@@ -206,27 +209,91 @@ def test_parameters_that_contradict_collect_are_refused(no_workers, params):  # 
     assert answer.status_code == 400 and "collect" in answer.text
 
 
+def kept(fleet, record):
+    answer = fleet.call("GET", f"/jobs/{record['id']}/files")
+    assert len(answer.content) == record["files"]["size"]
+    with tarfile.open(fileobj=io.BytesIO(answer.content)) as tar:
+        return {one.name: tar.extractfile(one).read().decode() for one in tar if one.name != ".millrace/sent"}
+
+
+KEPT = {
+    "new": ("mkdir r; printf x > r/x; printf y >> a; rm b; printf ok", {"r/x": "x", "a": "oney", REMOVED: "b"}),
+    "beside-out": ("printf ok > {out}; printf x > x", {"x": "x"}),
+    "background": ("printf 1 > x; (sleep 0.3; printf 2 >> x) > /dev/null 2>&1 & printf ok", {"x": "12"}),
+    "after-checkpoint": ('[ -e "$MILLRACE_STATE/n" ] || { touch "$MILLRACE_STATE/n"; exit 85; }; touch x; printf ok',
+                         {"x": ""}),
+}
+
+
+@pytest.mark.not_core(but=["namespaces-new"])
+@pytest.mark.parametrize("name", KEPT)
+def test_without_collect_the_files_are_kept_beside_the_result(fleet, name):
+    line, expected = KEPT[name]
+    record = shell(fleet, line)
+    assert (fleet.result(record["id"]).text, kept(fleet, record)) == ("ok", expected) and "lost" not in record
+
+
+def blobs_of(fleet, record):
+    return list(Path(fleet.blob_dir).rglob(record["id"] + "-*"))
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize(("method", "path"), [("DELETE", "/jobs/{id}/result"), ("POST", "/jobs/forget?group={group}")])
+def test_kept_files_go_with_the_result_but_not_with_a_mark(fleet, method, path):
+    record = shell(fleet, "touch x", group=fleet.call("POST", "/groups", headers=KEY).json()["id"])
+    assert fleet.call("DELETE", f"/jobs/{record['id']}/result?fetched=1", headers=KEY).ok
+    assert "fetched" not in fleet.job(record["id"])["result"] and blobs_of(fleet, record)
+    assert fleet.call(method, path.format_map(record), headers=KEY).ok
+    eventually(lambda: not blobs_of(fleet, record), 60)
+
+
+@pytest.mark.not_core(but=["namespaces"])
+def test_files_beyond_the_limit_of_a_group_are_lost_and_the_result_stays(fleet):
+    group = fleet.call("POST", "/groups", headers=KEY).json()["id"]
+    first, second = (shell(fleet, "truncate -s 5M x; printf ok", group=group) for _ in range(2))
+    alone = shell(fleet, "truncate -s 5M x y; printf ok")
+    assert "lost" not in first and first["files"]["names"] == ["x"]
+    for record, names in (second, ["x"]), (alone, ["x", "y"]):
+        assert record["lost"] == {"count": len(names), "skipped": 0, "names": names} and "files" not in record
+        assert fleet.result(record["id"]).text == "ok"
+        eventually(lambda record=record: not blobs_of(fleet, record), 60)
+
+
+@pytest.mark.not_core
+def test_files_of_a_process_that_goes_on_writing_are_lost(fleet):
+    record = shell(fleet, "touch x; while echo >> x; do sleep 0.1; done > /dev/null 2>&1 &")
+    assert record["lost"]["names"] == ["x"] and "may not be whole" in record["stderr"]["tail"]
+
+
+@pytest.mark.not_core
+def test_with_collect_0_files_are_neither_kept_nor_named(fleet):
+    record = shell(fleet, "touch x .x ~/x", collect=0)
+    assert not record.keys() & {"files", "lost"} and not blobs_of(fleet, record)
+
+
 LOST = {
-    "work": ("mkdir r; touch r/4 r/2 r/3 ../up; printf one > a", 5, 4, ["a", "r/2", "r/3"]),
-    "hidden": ("touch .RData old/.zarray ../up", 3, 1, ["old/.zarray", "../up", ".RData"]),
-    "outside": ("mkdir ../results; touch ../results/x ~/y ../out/z", 3, 0, ["../out/z", "../results/x", "../y"]),
-    "beside": ("touch {in}.idx {out}/x {out}.log", 2, 0, ["../in/input.idx", "../out/result.log"]),
-    "names": (rf"touch {LONG} $(printf 'c\033') $TOKEN", 3, 3, ["c?", "n" * 124 + "...", "${TOKEN}"]),
+    "work": ("mkdir r; touch r/4 r/2 r/3 ../up; printf one > a", ["a", "r/2", "r/3"], 1, 0, ["../up"]),
+    "hidden": ("touch .RData old/.zarray ../up", ["old/.zarray"], 2, 1, ["../up", ".RData"]),
+    "outside": ("mkdir ../results; touch ../results/x ~/y ../out/z", None, 3, 0, ["../out/z", "../results/x", "../y"]),
+    "beside": ("touch {in}.idx {out}/x {out}.log", None, 2, 0, ["../in/input.idx", "../out/result.log"]),
+    "names": (rf"touch {LONG} $(printf 'c\033') $TOKEN ~/$TOKEN", ["c?", "n" * 124 + "...", "${TOKEN}"], 1, 0,
+              ["../${TOKEN}"]),
 }
 
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("name", LOST)
-def test_the_record_names_lost_files(fleet, name):
-    line, count, collectable, names = LOST[name]
+def test_the_record_names_kept_and_lost_files(fleet, name):
+    line, kept_names, count, skipped, names = LOST[name]
     record = shell(fleet, line, set="TOKEN=very-secret-text")
-    assert record["lost"] == {"count": count, "collectable": collectable, "names": names}
+    assert record.get("files", {}).get("names") == kept_names
+    assert record["lost"] == {"count": count, "skipped": skipped, "names": names}
 
 
 @pytest.mark.not_core
 def test_an_ordinary_job_has_no_remarks(fleet):
     line = "mkdir ~/.cache empty; touch ~/.cache/x $TMPDIR/x x; rm x b; chmod +x a; ln -s {in} data; tee {out} < a"
-    assert not shell(fleet, line).keys() & {"lost", "stderr"}
+    assert not shell(fleet, line).keys() & {"files", "lost", "stderr"}
 
 
 @pytest.mark.not_core
@@ -268,6 +335,7 @@ def test_a_groups_results_and_ends_have_the_remarks(fleet):
     records = [shell(fleet, r"touch x ~/$(printf '\377'); echo oh >&2", group=group, **more)
                for more in ({}, {"collect": 1})]
     lines = [json.loads(line) for line in fleet.call("GET", f"/groups/{group}/results").text.splitlines()]
-    assert [(line.get("collected"), line["lost"]["count"]) for line in lines] == [(None, 2), (True, 1)]
+    assert [(line.get("collected"), line["lost"]["count"]) for line in lines] == [(None, 1), (True, 1)]
+    assert lines[0]["files"] == records[0]["files"]
     for others in lines, fleet.call("GET", f"/groups/{group}/ends").json()["ends"]:
         assert [(one["lost"], one["stderr"]) for one in others] == [(one["lost"], one["stderr"]) for one in records]
