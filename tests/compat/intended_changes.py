@@ -23,4 +23,5 @@ PROGRAMS = {
         "'millrace: 409 wrong-state: *'": "'millrace: 409 no-result: *'",  # 0.2.0
         '"status": "True"}]}}]}': '"status": "True"}]}}, {"kind": "Pod"}]}',  # 0.7.0
     },
+    "v4/client.sh": {"all/log.txt": "all/log.run-1.txt"},  # 0.7.0
 }

@@ -33,9 +33,13 @@ print([(*call.arguments, type(call.exception()).__name__) for call in fits.failu
 print([getattr(result, "text", result) for result in fits.rerun(fit)])
 """
 ATTACH = """
-import millrace
+import millrace, os
 
 with millrace.Executor(collect="out") as fleet:
+    try:
+        list(fleet.attach("calls"))
+    except FileExistsError:
+        os.remove("out/python-3")
     print(*fleet.attach("calls"))
 """
 READ_CALLS = delivery_steps.EXECUTOR + """
@@ -179,11 +183,13 @@ def load_files(user, version, edited):
 
 
 @since(4)
-def test_the_files_of_a_sweep_replace_what_either_client_had_collected_but_no_edit(user, version):
+def test_the_files_of_a_sweep_open_and_replace_none_of_another_command_line(user, version):
     before = load_files(user, version, edited="c-3")
     assert_same_answers(user.fleet, version, "files")
-    assert user.millrace("results", "runs", "--collect", "out") == "wrote c-3\nwrote c-1\nwrote python-1\nwrote new"
-    assert collected.texts(user.folder) == before | dict.fromkeys(["c-3.run-1", "c-1", "python-1", "new"], "second")
+    printed = user.millrace("results", "runs", "--collect", "out", status=1)
+    assert printed == "wrote c-3\nwrote c-1\nwrote python-1\nwrote new"
+    written = dict.fromkeys(["c-3.run-1", "c-1.run-2", "python-1.run-3", "new"], "second")
+    assert collected.texts(user.folder) == before | written
 
 
 @since(4)
@@ -191,7 +197,7 @@ def test_the_files_of_a_named_map_replace_what_either_client_had_collected_but_n
     need_recorded_python(read(version, "files", "about.json"))
     before = load_files(user, version, edited="python-3")
     assert user.python("-c", ATTACH) == "6 6 6 6"
-    written = dict.fromkeys(["python-3.run-1", "python-2", "c-2", "new"], "second")
+    written = dict.fromkeys(["python-3", "python-3.run-1", "python-2", "c-2", "new"], "second")
     assert collected.texts(user.folder) == before | written
 
 

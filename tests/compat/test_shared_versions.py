@@ -56,7 +56,7 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
         return json.loads(desk.sh(f"curl -sSK {DATA}/curlrc https://localhost:8080/healthz"))["version"]
 
     def collected(line):
-        return desk.sh(f"{line} && cat out/*").strip()
+        return desk.sh(f"rm -rf out && {line} && cat out/*").strip()
 
     not_upgraded = node.start(old(f"{JOIN} --pool spare")).wait_for("joined https")
     upgraded = node.start(JOIN).wait_for("joined https")

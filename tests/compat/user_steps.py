@@ -80,17 +80,17 @@ class User:
     def __init__(self, fleet: Any, folder: Path, sources: str) -> None:
         self.fleet, self.folder, self._sources = fleet, folder, sources
 
-    def _run(self, *words: str) -> str:
+    def _run(self, *words: str, status: int = 0) -> str:
         env = {"PATH": os.defpath, "HOME": str(self.folder), "MILLRACE_URL": self.fleet.gateways[1].url,
                "MILLRACE_API_KEY": stored.key_of("dora"),
                "PYTHONPATH": os.path.join(self._sources, "clients", "python")}
         ended = subprocess.run(words, env=env, cwd=self.folder, stdin=subprocess.DEVNULL, capture_output=True,
                                text=True, timeout=600)
-        assert ended.returncode == 0, ended.stdout + ended.stderr
+        assert ended.returncode == status, ended.stdout + ended.stderr
         return ended.stdout.strip()
 
-    def millrace(self, *words: str) -> str:
-        return self._run(os.path.join(self.fleet.build, "millrace"), *words)
+    def millrace(self, *words: str, status: int = 0) -> str:
+        return self._run(os.path.join(self.fleet.build, "millrace"), *words, status=status)
 
     def python(self, *words: str) -> str:
         return self._run(sys.executable, *words)

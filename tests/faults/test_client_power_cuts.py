@@ -115,5 +115,5 @@ def test_an_edited_file_is_not_taken_for_a_torn_one(shell, case, left, has_old_t
         time = file.stat().st_mtime_ns
         file.write_bytes(left)
         os.utime(file, ns=(time, time if has_old_time else time + 10 ** 9))
-        shell(LINES[case], disk.path)
+        shell(LINES[case], disk.path, status=0 if is_torn else 1)
         assert file.read_bytes() == (b"1\n" if is_torn else left)

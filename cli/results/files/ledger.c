@@ -10,6 +10,7 @@
 
 #include "cli/interrupt.h"
 #include "cli/results/files/folders.h"
+#include "cli/scratch.h"
 #include "common/hex.h"
 #include "common/job/job.h"
 #include "common/str.h"
@@ -68,19 +69,11 @@ bool ledger_is_newer(const struct ledger_job *one, const struct ledger_job *othe
     return *other->created && memcmp(one->created, other->created, sizeof one->created) > 0;
 }
 
-bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_job *other)
+bool ledger_is_same_command(const struct ledger_job *one, const struct ledger_job *other)
 {
     static const unsigned char unknown[sizeof one->command];
 
-    return memcmp(one->command, unknown, sizeof unknown) != 0 && memcmp(other->command, unknown, sizeof unknown) != 0 &&
-           memcmp(one->command, other->command, sizeof unknown) != 0;
-}
-
-bool ledger_has_appends(const struct ledger_entry *entry)
-{
-    bool is_from_python = entry->writer[0] || entry->writer[1];
-
-    return is_from_python && entry->writer[3] & 1;
+    return memcmp(one->command, unknown, sizeof unknown) != 0 && !memcmp(one->command, other->command, sizeof unknown);
 }
 
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest)
@@ -138,6 +131,8 @@ struct ledger_entry ledger_lock(struct ledger *l, const struct ledger_entry *ent
 
     if (!l->has_tried)
         l->fd = open_file();
+    if (!l->has_tried && l->fd < 0) /* the runs of one sweep must still know of each other */
+        l->fd = scratch_open();
     l->has_tried = true;
     l->offset = (entry->key[0] * 256 + entry->key[1]) % BUCKETS * (int64_t)sizeof l->bucket;
     memset(l->bucket, 0, sizeof l->bucket);

@@ -19,8 +19,14 @@ struct ledger_job {
     unsigned char created[8], command[7];
 };
 
-/* Whether a file took the place of the one that its job was sent, and if so, whether it starts with that. Stored. */
-enum ledger_origin { ORIGIN_UNSENT, ORIGIN_EXTENDED, ORIGIN_REWRITTEN };
+/* How a file got its name. Stored. */
+enum ledger_origin {
+    ORIGIN_UNSENT,    /* the name was free, or had an earlier result */
+    ORIGIN_EXTENDED,  /* it replaced the file that its job was sent, and starts with that */
+    ORIGIN_REWRITTEN, /* it replaced that file otherwise */
+    ORIGIN_FOUND,     /* an equal file of the user or of another command line was there */
+    ORIGIN_SHARED     /* it has left the name again, because another run of its sweep returned it too */
+};
 
 struct ledger_entry {
     unsigned char     key[16], digest[16];
@@ -46,10 +52,7 @@ struct ledger_job ledger_job(const char *id, const char *command);
 
 /* Both are false if that is unknown of either job. */
 bool ledger_is_newer(const struct ledger_job *one, const struct ledger_job *other);
-bool ledger_is_other_command(const struct ledger_job *one, const struct ledger_job *other);
-
-/* Whether Python calls appended to the file. */
-bool ledger_has_appends(const struct ledger_entry *entry);
+bool ledger_is_same_command(const struct ledger_job *one, const struct ledger_job *other);
 
 bool ledger_has_digest(const struct ledger_entry *entry, const char *digest);
 bool ledger_is_same_source(const struct ledger_entry *one, const struct ledger_entry *other);

@@ -2,6 +2,7 @@
 /* place.c - writes each file under a temporary name, then renames it to the first name that it may have. */
 #include "cli/results/files/place.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -33,7 +34,7 @@ enum { NO_FOLDER = VERDICT_COUNT, LOCAL_LINK, BAD_VALUE, BAD_LINK, NOT_WRITTEN }
 static const struct {
     const char *cause, *remedy;
 } conflicts[] = {
-    [RENAME_TWO_RUNS] = {"was written more than once, with different contents",
+    [RENAME_TWO_RUNS] = {"was written by several runs, and is not whole",
                          "Give each run its own file names, or its own folder: --collect 'runs/{index}'. Runs share a "
                          "file only with --in-place"},
     [RENAME_LOCAL_FILE] = {"differs from what was sent or last collected",
@@ -43,17 +44,10 @@ static const struct {
                    "Move it away, collect into another folder, or use --in-place"},
     [LOCAL_LINK] = {"is a link, which --collect does not write through",
                     "Copy the run's file to the link's target, or use --in-place"},
-    [RENAME_KEPT_COPY] = {"is from an earlier conflict", "Delete the copies that you do not need"},
-    [RENAME_PARTIAL] = {"has text that earlier calls appended, which this run did not get",
-                        "Join the parts, or send the file with --with"},
+    [RENAME_OTHER_COMMAND] = {"came from another command line",
+                              "Move it away, or collect into another folder; to change it, send it with --with"},
     [RENAME_CHANGED] = {"was changed by another job after it was sent to this one",
                         "Merge them; jobs that overlap need their own file names"},
-};
-
-static const char *const replaced_writers[] = {
-    [REPLACE_EARLIER_JOB] = "an earlier job",
-    [REPLACE_OTHER_COMMAND] = "another command line",
-    [REPLACE_NEWER_JOB] = "a newer job",
 };
 
 static bool is_first(struct place *p, unsigned trouble)
@@ -69,7 +63,7 @@ static bool is_first(struct place *p, unsigned trouble)
 static const char *below_root(const struct place *p, const char *path) { return path + strlen(p->root); }
 
 /* Returns the path of a.csv, a.run-3.csv, a.run-3-2.csv and so on, for attempts from 0. Owned. */
-static char *candidate(const struct place *p, const char *name, int attempt)
+static char *candidate(const struct place *p, const char *name, int64_t run, int attempt)
 {
     const char *dot = strrchr(name, '.'), *extension = dot && dot != name && strlen(dot) <= EXTENSION_MAX ? dot : "";
     size_t      stem = strlen(name) - strlen(extension);
@@ -78,9 +72,9 @@ static char *candidate(const struct place *p, const char *name, int attempt)
     if (!attempt)
         return xprintf("%s%s", p->parent.data, name);
     if (attempt == 1)
-        snprintf(end, sizeof end, ".run-%lld%s", (long long)p->run, extension);
+        snprintf(end, sizeof end, ".run-%lld%s", (long long)run, extension);
     else
-        snprintf(end, sizeof end, ".run-%lld-%d%s", (long long)p->run, attempt, extension);
+        snprintf(end, sizeof end, ".run-%lld-%d%s", (long long)run, attempt, extension);
     if (stem > NAME_MAX - strlen(end)) {
         stem = NAME_MAX - strlen(end);
         stem -= text_unfinished(name, stem);
@@ -88,12 +82,13 @@ static char *candidate(const struct place *p, const char *name, int attempt)
     return xprintf("%s%.*s%s", p->parent.data, (int)stem, name, end);
 }
 
-static void report_conflict(struct place *p, unsigned trouble, const char *name, const char *path)
+static void report_conflict(struct place *p, unsigned trouble, int64_t run, const char *name, const char *path)
 {
+    p->has_conflict = true;
     if (is_first(p, trouble))
         remark(&p->cli->patience,
                "%s%s%s %s, so both are kept: that of run %lld is %s, and likewise for any others. %s", p->folder,
-               below_root(p, p->parent.data), name, conflicts[trouble].cause, (long long)p->run, strrchr(path, '/') + 1,
+               below_root(p, p->parent.data), name, conflicts[trouble].cause, (long long)run, strrchr(path, '/') + 1,
                conflicts[trouble].remedy);
 }
 
@@ -148,12 +143,11 @@ static void enter_folder(struct place *p, const char *name)
     char *real = NULL;
 
     for (int attempt = 0; !real && !p->error; attempt++) {
-        char *path = candidate(p, name, attempt);
+        char *path = candidate(p, name, p->run, attempt);
 
         real = try_folder(p, path);
-        p->is_renamed |= attempt > 0;
         if (real && attempt)
-            report_conflict(p, NO_FOLDER, name, path);
+            report_conflict(p, NO_FOLDER, p->run, name, path);
         free(path);
     }
     if (real)
@@ -218,24 +212,25 @@ static void set_path(struct place *p, const char *path)
 
 /* ---- the temporary file ---- */
 
-static void name_temporary(struct place *p)
+/* Owned. */
+static char *name_temporary(const struct place *p)
 {
     char id[JOB_ID_BYTES];
 
     job_id_new(id);
-    p->temporary = xprintf("%s.millrace-%s", p->parent.data, id);
+    return xprintf("%s.millrace-%s", p->parent.data, id);
 }
 
 static void open_file(struct place *p)
 {
-    char       *path = candidate(p, base_name(p), 0);
+    char       *path = candidate(p, base_name(p), p->run, 0);
     mode_t      mode = (p->is_executable ? 0777 : 0666) & ~p->closed;
     struct stat st;
 
     if (!lstat(path, &st)) /* the new version of a private file is private from its first byte */
         mode &= st.st_mode | S_IRWXU;
     free(path);
-    name_temporary(p);
+    p->temporary = name_temporary(p);
     p->fd = open(p->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     p->error = p->fd < 0 ? errno : 0;
     p->sum = p->fd < 0 ? NULL : sha256_new();
@@ -262,7 +257,7 @@ static bool leads_out(const struct place *p, const char *target)
 static void make_link(struct place *p, const char *target)
 {
     if (!leads_out(p, target)) {
-        name_temporary(p);
+        p->temporary = name_temporary(p);
         p->error = symlink(target, p->temporary) ? errno : 0;
     } else if (is_first(p, BAD_LINK)) {
         remark(&p->cli->patience,
@@ -283,18 +278,31 @@ static void forget_file(struct place *p)
     p->temporary = p->path = NULL;
     p->sum = NULL;
     p->error = 0;
-    p->is_renamed = false;
 }
 
 /* ---- the final name ---- */
 
-/* One name that the current file may get. */
-struct attempt {
-    const char         *path, *digest, *sent;
-    struct ledger_entry wanted, stored;
+/* A file under a temporary name: the current one, or that of another run which has to leave its name. */
+struct arrival {
+    char             *temporary;
+    char              digest[SHA256_HEX_BYTES];
+    const char       *sent; /* as for place_end */
+    uint64_t          writer;
+    struct ledger_job job;
+    int64_t           worker_ns;
+    mode_t            closed;
+    bool              is_link, is_executable;
 };
 
-/* Compares the file that last got this name with the current one; 0 also if it came from another source. */
+/* One name that it may get. */
+struct attempt {
+    const struct arrival *file;
+    const char           *path, *sent;
+    struct arrival       *displaced; /* receives the file that leaves the name; NULL: none may */
+    struct ledger_entry   wanted, stored;
+};
+
+/* Compares the file that last got this name with the new one; 0 also if it came from another source. */
 static int compare_writers(const struct attempt *a)
 {
     return ledger_is_same_source(&a->stored, &a->wanted)
@@ -306,152 +314,188 @@ static enum file_writer writer_of(const struct attempt *a)
 {
     if (ledger_is_same_source(&a->stored, &a->wanted))
         return compare_writers(a) ? BY_OTHER_RUN : BY_SAME_RUN;
-    if (ledger_is_newer(&a->stored.job, &a->wanted.job))
-        return BY_NEWER_JOB;
-    return ledger_is_other_command(&a->stored.job, &a->wanted.job) ? BY_OTHER_COMMAND : BY_EARLIER_JOB;
+    return ledger_is_same_command(&a->stored.job, &a->wanted.job) ? BY_SAME_COMMAND : BY_OTHER_COMMAND;
 }
 
 /* local and st: the digest and status of what has the name. */
 static struct file_facts facts_of(const struct place *p, const struct attempt *a, const char *local,
                                   const struct stat *st)
 {
-    struct file_facts f = {.contents = CONTENTS_OTHER,
-                           .opened = p->is_link ? OPENED_TO_REWRITE : OPENED_UNKNOWN,
-                           .is_writable = st->st_mode & S_IWUSR,
-                           .is_renamed = p->is_renamed};
-    struct stat       ours;
+    struct file_facts f = {.contents = CONTENTS_OTHER, .is_writable = st->st_mode & S_IWUSR};
 
-    if (!strcmp(local, a->digest))
-        f.contents = st->st_size ? CONTENTS_EQUAL : CONTENTS_BOTH_EMPTY;
-    else if (!lstat(p->temporary, &ours) && ours.st_size > st->st_size)
-        f.contents = CONTENTS_LONGER;
+    if (!strcmp(local, a->file->digest))
+        f.contents = st->st_size && !a->file->is_link ? CONTENTS_EQUAL : CONTENTS_NO_DATA;
     if (*a->sent)
         f.sent = !strcmp(local, a->sent) ? SENT_LOCAL : SENT_OTHER;
-    if (ledger_has_digest(&a->stored, local)) {
+    if (ledger_has_digest(&a->stored, local) && a->stored.origin != ORIGIN_SHARED) {
         f.writer = writer_of(a);
         f.origin = a->stored.origin;
-        f.had_appends = ledger_has_appends(&a->stored);
     }
+    f.is_in_zarr = f.writer == BY_OTHER_RUN && zarr_contains(p->root, p->parent.data);
     return f;
 }
 
 /* replace_file would give the old mode to a link's target, or to a file that must be more private. */
-static int replace(const struct place *p, const char *path, mode_t old_mode)
+static int replace(const struct arrival *file, const char *path, mode_t old_mode)
 {
-    if (p->is_link || old_mode & p->closed)
-        return rename(p->temporary, path) ? errno : 0;
-    return replace_file(p->temporary, path);
+    if (file->is_link || old_mode & file->closed)
+        return rename(file->temporary, path) ? errno : 0;
+    return replace_file(file->temporary, path);
 }
 
-/* Whether the first bytes of the current file have this digest. */
-static bool has_start(const struct place *p, const char *digest, off_t size)
+/* Whether the first bytes of the file have this digest. */
+static bool has_start(const struct arrival *file, const char *digest, off_t size)
 {
     char start[SHA256_HEX_BYTES];
 
-    ledger_digest_start(p->temporary, (uint64_t)size, start);
+    ledger_digest_start(file->temporary, (uint64_t)size, start);
     return !strcmp(start, digest);
-}
-
-/* Says what may be lost although the file has its own name. */
-static void report_loss(struct place *p, enum verdict v)
-{
-    if (v == KEEP_EQUAL_APPENDS && is_first(p, v))
-        remark(&p->cli->patience,
-               "several runs added the same text to their copies of %s%s, which has it only once. Let them print it, "
-               "give each run its own file, or use --in-place",
-               p->folder, p->path);
-    if (verdict_replaces(v) && v != REPLACE && is_first(p, REPLACE))
-        remark(&p->cli->patience,
-               "%s%s came from %s and is now replaced, as further files may be. To keep both, collect each into its "
-               "own folder%s",
-               p->folder, p->path, replaced_writers[v],
-               v == REPLACE_NEWER_JOB || p->is_from_out
-                   ? ""
-                   : "; to append to a file, send it with --with, one job at a time");
 }
 
 /* An equal file that the run has written again, such as a stamp of make, gets a new time. Only once in a sweep: what
  * earlier runs have made from it must stay newer. */
 static void touch_equal(struct place *p, const struct attempt *a, const struct file_facts *f, mode_t mode)
 {
-    bool is_chmod =
-        f->sent == SENT_LOCAL && (p->is_executable != ((mode & S_IXUSR) != 0) || p->closed != tar_closed(mode));
-    bool is_recent = f->writer == BY_SAME_RUN || f->writer == BY_OTHER_RUN || f->writer == BY_NEWER_JOB;
+    const struct arrival *file = a->file;
 
-    if (S_ISREG(mode) && f->is_writable && !is_chmod && !is_recent &&
+    bool has_new_mode = file->is_executable != ((mode & S_IXUSR) != 0) || file->closed != tar_closed(mode);
+    bool is_recent = f->writer == BY_SAME_RUN || f->writer == BY_OTHER_RUN ||
+                     (f->writer != BY_USER && ledger_is_newer(&a->stored.job, &a->wanted.job));
+
+    if (S_ISREG(mode) && f->is_writable && !(f->sent == SENT_LOCAL && has_new_mode) && !is_recent &&
         !utimensat(AT_FDCWD, a->path, NULL, AT_SYMLINK_NOFOLLOW)) {
-        torn_mark(a->path, a->digest);
-        times_add(&p->times, a->path, a->digest, p->worker_ns);
+        torn_mark(a->path, file->digest);
+        if (file->temporary == p->temporary)
+            times_add(&p->times, a->path, file->digest, file->worker_ns);
     }
+}
+
+/* Takes the file of another run from the name, and marks that as shared for the runs that follow. */
+static void displace(struct place *p, struct attempt *a, const char *local, const struct stat *st)
+{
+    struct arrival *other = a->displaced;
+    uint64_t        writer;
+
+    memcpy(&writer, a->stored.writer, sizeof writer);
+    *other = (struct arrival){.temporary = name_temporary(p),
+                              .sent = "",
+                              .writer = be64toh(writer),
+                              .job = a->stored.job,
+                              .closed = S_ISLNK(st->st_mode) ? 0 : tar_closed(st->st_mode),
+                              .is_link = S_ISLNK(st->st_mode)};
+    memcpy(other->digest, local, sizeof other->digest);
+    p->error = rename(a->path, other->temporary) ? errno : 0;
+    a->stored.origin = ORIGIN_SHARED;
+    if (!p->error)
+        ledger_write(&p->ledger, &a->stored);
 }
 
 static enum verdict take_existing(struct place *p, struct attempt *a)
 {
-    char              local[SHA256_HEX_BYTES];
-    struct stat       st = {0};
-    struct file_facts f;
-    enum verdict      v;
-    bool              is_extension;
+    const struct arrival *file = a->file;
+    char                  local[SHA256_HEX_BYTES];
+    struct stat           st = {0};
+    struct file_facts     f;
+    enum verdict          v;
+    bool                  is_extension, is_torn;
 
     ledger_digest(a->path, local);
     p->error = interrupt_count() ? EINTR : lstat(a->path, &st) ? errno : 0;
     if (p->error)
         return KEEP;
     f = facts_of(p, a, local, &st);
-    is_extension = f.sent == SENT_LOCAL && f.contents == CONTENTS_LONGER && has_start(p, local, st.st_size);
+    is_extension = f.sent == SENT_LOCAL && f.contents == CONTENTS_OTHER && has_start(file, local, st.st_size);
     if (p->is_from_out && f.sent == SENT_LOCAL && f.writer != BY_USER && !is_extension)
         f.sent = SENT_NONE;
-    v = f.is_writable && !p->is_link && torn_is_part_of(a->path, local, p->temporary) ? REPLACE : verdict_of(&f);
-    a->wanted.origin = (unsigned char)verdict_origin(&f, is_extension);
+    is_torn = f.is_writable && !file->is_link && torn_is_part_of(a->path, local, file->temporary);
+    v = is_torn ? REPLACE : verdict_of(&f);
+    a->wanted.origin = (unsigned char)verdict_origin(&f, v, is_extension);
     if (verdict_replaces(v))
-        p->error = replace(p, a->path, st.st_mode);
+        p->error = replace(file, a->path, st.st_mode);
+    else if (v == SHARE && a->displaced)
+        displace(p, a, local, &st);
     if (verdict_renames(v) || p->error)
         return v;
-    report_loss(p, v);
+    if (v == REPLACE_EARLIER && is_first(p, v))
+        remark(&p->cli->patience,
+               "%s%s is replaced, as are any other files that this command line has made before. To append to a file, "
+               "send it with --with",
+               p->folder, below_root(p, a->path));
     if (!verdict_replaces(v))
         touch_equal(p, a, &f, st.st_mode);
-    if (p->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
-        (void)chmod(a->path, (st.st_mode | (st.st_mode & 0444) >> 2) & ~p->closed);
-    close_to_others(a->path, p->closed);
+    if (file->is_executable && S_ISREG(st.st_mode) && !(st.st_mode & S_IXUSR))
+        (void)chmod(a->path, (st.st_mode | (st.st_mode & 0444) >> 2) & ~file->closed);
+    close_to_others(a->path, file->closed);
     return v;
 }
 
-static enum verdict try_name(struct place *p, const char *path, const char *digest, const char *sent)
+/* displaced: as in struct attempt; only the file's own name has one. */
+static enum verdict try_name(struct place *p, const struct arrival *file, const char *path, struct arrival *displaced)
 {
-    struct attempt a = {
-        .path = path, .digest = digest, .sent = sent, .wanted = ledger_entry(path, digest, p->source, p->writer)};
-    enum verdict v;
+    struct attempt a = {.file = file, .path = path, .sent = displaced ? file->sent : "", .displaced = displaced};
+    enum verdict   v = SHARE;
 
-    a.wanted.job = p->job;
+    a.wanted = ledger_entry(path, file->digest, p->source, file->writer);
+    a.wanted.job = file->job;
     a.stored = ledger_lock(&p->ledger, &a.wanted);
-    p->error = paths_rename_new(AT_FDCWD, p->temporary, AT_FDCWD, path) ? errno : 0;
-    v = p->error == EEXIST ? take_existing(p, &a) : REPLACE;
-    if (verdict_replaces(v) && !p->error && !p->is_link)
-        times_add(&p->times, path, digest, p->worker_ns);
+    if (a.stored.origin != ORIGIN_SHARED || !ledger_is_same_source(&a.stored, &a.wanted)) {
+        p->error = paths_rename_new(AT_FDCWD, file->temporary, AT_FDCWD, path) ? errno : 0;
+        v = p->error == EEXIST ? take_existing(p, &a) : REPLACE;
+    }
+    if (verdict_replaces(v) && !p->error && !file->is_link && file->temporary == p->temporary)
+        times_add(&p->times, path, file->digest, file->worker_ns);
     /* Of runs with equal files the first stays the writer, so that the successor of a later one cannot replace it. */
-    if (!verdict_renames(v) && !p->error && !(ledger_has_digest(&a.stored, digest) && compare_writers(&a) < 0))
+    if (!verdict_renames(v) && !p->error && !(ledger_has_digest(&a.stored, file->digest) && compare_writers(&a) < 0))
         ledger_write(&p->ledger, &a.wanted);
     ledger_unlock(&p->ledger);
+    if (!verdict_renames(v) && !p->error && !file->is_link) /* also an equal file: its writer may have been killed */
+        durable_add(path);
     return v;
 }
 
-static void choose_name(struct place *p, const char *digest, const char *sent)
+/* Gives the file the name of its run. trouble: why it does not get its own. */
+static void rename_for_run(struct place *p, const struct arrival *file, unsigned trouble)
 {
-    char        *path = candidate(p, base_name(p), 0);
-    enum verdict cause = try_name(p, path, digest, sent), v = cause;
-    struct stat  st;
-    bool         is_local_link = cause == RENAME_LOCAL_FILE && !p->is_link && !lstat(path, &st) && S_ISLNK(st.st_mode);
+    int64_t      run = (int64_t)(file->writer >> FILE_BITS);
+    char        *path = NULL, *taken = xstrdup(base_name(p));
+    enum verdict v = SHARE;
 
-    for (int attempt = 1; verdict_renames(v); attempt++) {
+    for (int attempt = 1; verdict_renames(v) && !p->error; attempt++) {
         free(path);
-        path = candidate(p, base_name(p), attempt);
-        p->is_renamed = true;
-        v = try_name(p, path, digest, "");
+        path = candidate(p, base_name(p), run, attempt);
+        v = try_name(p, file, path, NULL);
+        if (trouble == SHARE && v > SHARE) {
+            trouble = v;
+            free(taken);
+            taken = xstrdup(strrchr(path, '/') + 1);
+        }
     }
-    if (!p->error && verdict_renames(cause))
-        report_conflict(p, is_local_link ? LOCAL_LINK : (unsigned)cause, base_name(p), path);
-    if (!p->error && !p->is_link) /* also an equal file that stays: its writer may have been killed */
-        durable_add(path);
+    if (!p->error && trouble != SHARE)
+        report_conflict(p, trouble, run, taken, path);
+    else if (!p->error && is_first(p, SHARE))
+        remark(&p->cli->patience,
+               "several runs wrote %s%s, so each has its own: that of run %lld is %s, and likewise for any others. "
+               "--collect 'runs/{index}' gives each run a folder instead",
+               p->folder, p->path, (long long)run, strrchr(path, '/') + 1);
+    free(taken);
+    free(path);
+}
+
+static void choose_name(struct place *p, const struct arrival *file)
+{
+    char          *path = candidate(p, base_name(p), p->run, 0);
+    struct arrival displaced = {0};
+    enum verdict   v = try_name(p, file, path, &displaced);
+    struct stat    st;
+    bool           is_local_link = v == RENAME_LOCAL_FILE && !file->is_link && !lstat(path, &st) && S_ISLNK(st.st_mode);
+
+    if (displaced.temporary) {
+        rename_for_run(p, &displaced, SHARE);
+        unlink(displaced.temporary);
+    }
+    if (verdict_renames(v))
+        rename_for_run(p, file, is_local_link ? LOCAL_LINK : (unsigned)v);
+    free(displaced.temporary);
     free(path);
 }
 
@@ -498,22 +542,29 @@ void place_write(struct place *p, const char *bytes, size_t len)
 
 void place_end(struct place *p, const char *sent)
 {
-    char digest[SHA256_HEX_BYTES] = "";
+    struct arrival file = {.temporary = p->temporary,
+                           .sent = sent,
+                           .writer = p->writer,
+                           .job = p->job,
+                           .worker_ns = p->worker_ns,
+                           .closed = p->closed,
+                           .is_link = p->is_link,
+                           .is_executable = p->is_executable};
 
     if (p->sum) {
         if (close(p->fd) && !p->error)
             p->error = errno;
-        sha256_hex(p->sum, digest);
-        torn_mark(p->temporary, digest);
+        sha256_hex(p->sum, file.digest);
+        torn_mark(p->temporary, file.digest);
         sha256_free(p->sum);
         p->sum = NULL;
     } else if (p->temporary) {
-        ledger_digest(p->temporary, digest);
+        ledger_digest(p->temporary, file.digest);
     }
     if (p->temporary && !p->error && !p->is_link && (!*sent || p->is_from_out))
         zarr_add_file(&p->arrays, p->parent.data, base_name(p), p->temporary);
     if (p->temporary && !p->error)
-        choose_name(p, digest, sent);
+        choose_name(p, &file);
     if (!p->error && (p->is_link || !p->temporary))
         durable_add(p->parent.data);
     p->failures += p->error != 0;
@@ -526,6 +577,7 @@ void place_report_mixed_array(struct place *p)
 {
     const char *array = zarr_find_mixed(&p->arrays, &p->ledger, p->source);
 
+    p->has_conflict |= array != NULL;
     if (array)
         remark(&p->cli->patience,
                "the Zarr array %s%s mixes new files with older ones, so it may read as wrong numbers, as further "

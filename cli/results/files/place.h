@@ -21,8 +21,9 @@ struct place {
     const char   *source; /* borrowed: the id of the group, or of a single job */
     char         *root;   /* owned: its real path, with a slash at the end */
     struct ledger ledger;
-    unsigned      told;     /* a bit for each kind of trouble */
-    int64_t       failures; /* files that could not be written */
+    unsigned      told;         /* a bit for each kind of trouble */
+    int64_t       failures;     /* files that could not be written */
+    bool          has_conflict; /* a name has other contents than the runs gave it */
 
     struct zarr_arrays arrays;
     struct file_times  times;
@@ -42,7 +43,6 @@ struct place {
     mode_t         closed; /* the rights that it must not give, as from tar_closed */
     bool           is_executable, is_link;
     bool           is_from_out; /* it was written in {out}, where the run had no sent file to append to */
-    bool           is_renamed;  /* a conflict gave it, or a folder above it, another name */
 };
 
 void place_start_run(struct place *p, int64_t run, struct ledger_job job);

@@ -285,6 +285,11 @@ enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb
                  "collected");
     if (u->pattern && results && !u->archives && !u->with_files && !u->has_output)
         complain("%s has no files to collect: its runs left none, or ran with collect=0 or in place", title);
+    if (u->place.has_conflict)
+        o = give_up(EXIT_JOB,
+                    "not all files could get their names; after the remedy above, `millrace %s %s%s` "
+                    "fetches them again",
+                    verb, title, option);
     if (u->place.failures)
         o = give_up(
             EXIT_LOCAL,

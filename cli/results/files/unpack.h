@@ -41,8 +41,8 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
 /* Call for each job that has a result. Places the files that are kept beside that, or counts them without a pattern. */
 enum outcome unpack_kept(struct unpack *u, const json_t *job, int64_t number);
 
-/* Reports files that wait in the fleet, or could not be written (EXIT_LOCAL). results: how many jobs gave one.
- * `millrace VERB TITLE` fetches them again. Also warns of old files in new Zarr arrays. */
+/* Reports files that wait in the fleet, could not be written (EXIT_LOCAL), or conflict with local ones, as old files in
+ * a new Zarr array do (EXIT_JOB). results: how many jobs gave one. `millrace VERB TITLE` fetches them again. */
 enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title);
 
 /* Returns " --collect PATTERN", quoted for a shell, or "" for NULL. Owned. */

@@ -3,11 +3,16 @@
 #include "cli/results/files/zarr.h"
 
 #include <fts.h>
+#include <stdcountof.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "cli/interrupt.h"
+#include "common/buf.h"
 #include "common/job/collected.h"
+#include "common/str.h"
 
 /* In format 3 a group has a zarr.json too, and separate jobs may add arrays to it. */
 static bool is_array_metadata(const char *name, const char *path)
@@ -68,6 +73,21 @@ const char *zarr_find_mixed(const struct zarr_arrays *z, struct ledger *l, const
         if (has_old_file(z, l, source, json_object_iter_key(at)))
             return json_object_iter_key(at);
     return NULL;
+}
+
+bool zarr_contains(const char *root, const char *folder)
+{
+    static const char *const marks[] = {".zarray", ".zgroup", "zarr.json"};
+    bool                     is_found = false;
+
+    for (const char *slash = folder + strlen(root) - 1; slash && !is_found; slash = strchr(slash + 1, '/'))
+        for (size_t i = 0; i < countof(marks) && !is_found; i++) {
+            char *path = xprintf("%.*s/%s", (int)(slash - folder), folder, marks[i]);
+
+            is_found = !access(path, F_OK);
+            free(path);
+        }
+    return is_found;
 }
 
 void zarr_fini(const struct zarr_arrays *z) { json_decref(z->folders); }

@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* zarr.h - finds old files in Zarr arrays that runs have created. Zarr would read them as part of the new array. */
+/* zarr.h - recognises Zarr stores, and old files in new arrays, which Zarr would read as part of them. */
 #ifndef MILLRACE_CLI_ZARR_H
 #define MILLRACE_CLI_ZARR_H
 
@@ -19,6 +19,10 @@ void zarr_add_file(struct zarr_arrays *z, const char *folder, const char *name, 
 
 /* Returns the folder (borrowed) of an array with a file that is not from this source, or NULL. */
 const char *zarr_find_mixed(const struct zarr_arrays *z, struct ledger *l, const char *source);
+
+/* Whether the folder is part of a store, of which no more than `root` is searched. Both are real paths with a slash at
+ * the end. */
+bool zarr_contains(const char *root, const char *folder);
 
 void zarr_fini(const struct zarr_arrays *z);
 

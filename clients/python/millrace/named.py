@@ -31,8 +31,6 @@ class NamedMap(Generic[T]):
         self.group, self._sender, self._slots, self._has_progress = group, sender, slots, has_progress
         self._layout = Layout.of(group)
         self._was_read = False  # to its end
-        if sender.delivery.collector:
-            sender.delivery.collector.begin_map()
 
     def __repr__(self) -> str:
         return f"<NamedMap {self.group.name!r} of {len(self)} calls, group {self.group.id}>"
@@ -101,6 +99,8 @@ class NamedMap(Generic[T]):
                     progress.done(len(self._layout.numbers(chain.index_in_map)))
                     yield from reader.calls(chain)
             self._was_read = True
+            if self._sender.delivery.collector:
+                self._sender.delivery.collector.end_reading(reader)
         finally:
             progress.close()
             self._sender.delivery.end_calls(reader)

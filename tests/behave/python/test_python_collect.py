@@ -77,17 +77,31 @@ def run_all(way, function, items):
 
 @pytest.mark.not_core(but=["zarr_rewritten"])
 @pytest.mark.parametrize("name", collecting.CASES)
-def test_rules_of_both_clients(name, here, told):
+def test_rules_of_both_clients(name, here, told, monkeypatch):
+    def outcome(read):
+        try:
+            assert not any(read())
+        except FileExistsError as error:
+            return str(error), True
+        return "", False
+
+    def with_warnings(text, has_failed):
+        warned = told()
+        return text or warned, has_failed
+
     def collect(lines, names):
+        monkeypatch.setattr(sys, "argv", ["script.py", *lines])
         with millrace.Executor(collect=".", files=names, max_workers=1, max_tasks_per_child=1) as executor:
-            assert not any(executor.map(os.system, lines))
-        return told()
+            results = executor.map(os.system, lines)
+            executor.shutdown()  # an error that is read earlier would cancel the later calls
+            ended = outcome(lambda: results)
+        return with_warnings(*ended)
 
     def detach(lines, names):
         def finish():
+            monkeypatch.setattr(sys, "argv", ["script.py", *lines])
             with millrace.Executor(collect=".") as reader:
-                assert not any(reader.attach(title))
-            return told()
+                return with_warnings(*outcome(lambda: reader.attach(title)))
         title = f"m{uuid.uuid4().hex[:8]}"
         with millrace.Executor(collect=".", files=names) as sender:
             sender.map(os.system, lines, name=title, detach=True)
@@ -96,10 +110,17 @@ def test_rules_of_both_clients(name, here, told):
 
 
 @pytest.mark.not_core(but=["Pool"])
-@pytest.mark.parametrize("way", ["Pool", "joblib", "named", "submit"])
-def test_an_old_chunk_in_a_new_zarr_array_is_reported(way, told):
+@pytest.mark.parametrize("way", ["Pool", "named"])
+def test_an_old_chunk_in_a_new_zarr_array_raises(way):
     os.system(collecting.ARRAY + "touch c/1")
-    run_all(way, os.system, [collecting.ARRAY + "touch c/0"])
+    with pytest.raises(FileExistsError, match=collecting.MIXED):
+        run_all(way, os.system, [collecting.ARRAY + "touch c/0"])
+
+
+@pytest.mark.not_core
+def test_an_old_chunk_is_reported_if_no_call_is_left_to_raise(told):
+    os.system(collecting.ARRAY + "touch c/1")
+    run_all("joblib", os.system, [collecting.ARRAY + "touch c/0"])
     assert told().count(collecting.MIXED) == 1
 
 
@@ -153,7 +174,7 @@ def test_no_line_of_a_shared_file_is_lost(mode, way, here, told):
     lines = ["equal"] * 20 if mode == "a" else [str(n) for n in range(10, 30)]
     run_all(way, write, lines)
     assert sorted(" ".join(tree(here).values()).split()) == lines
-    assert told().count("log.txt was collected as log.run-") == (len(tree(here)) > 1)
+    assert told().count(collecting.SHARED) == (len(tree(here)) > 1) == ("log.txt" not in tree(here))
 
 
 @pytest.mark.not_core
@@ -162,22 +183,21 @@ def test_a_later_call_replaces_a_file_unless_it_may_have_appended(here, told):
         for text in "1", "2":
             executor.submit(Path("a").write_text, text).result()
             assert Path("a").read_text() == text
-        for text in "1", "2":
-            assert list(executor.map(os.system, [f"echo {text} > b"])) == [0]
-            assert ("b came from earlier calls" in told()) == (text == "2")
-        executor.submit(os.system, "echo 3 >> b").result()
-    assert tree(here) == {"a": "2", "b": "2", "b.run-1": "3"} and "appended" in told()
+        assert list(executor.map(os.system, ["echo 2 >> b"])) == [0]
+        with pytest.raises(FileExistsError, match="came from other calls"):
+            executor.submit(os.system, "echo 3 >> b").result()
+    assert tree(here) == {"a": "2", "b": "2", "b.run-1": "3"} and not told()
 
 
 @pytest.mark.not_core
-def test_an_older_map_replaces_a_file_with_a_warning(here, told):
+def test_an_older_map_does_not_replace_a_file(here, told):
     for name in "older", "newer":
         with millrace.Executor(collect=".") as executor:
             list(executor.map(Path("a").write_text, [name], name=name))
     assert not told()
-    with millrace.Executor(collect=".") as executor:
+    with millrace.Executor(collect=".") as executor, pytest.raises(FileExistsError, match="came from other calls"):
         list(executor.attach("older"))
-    assert tree(here) == {"a": "older"} and "a came from a newer job" in told()
+    assert tree(here) == {"a": "newer", "a.run-1": "older"}
 
 
 @pytest.mark.not_core
@@ -212,12 +232,11 @@ def test_kept_processes_do_not_hide_that_a_file_was_removed_here(here):
 
 
 @pytest.mark.not_core
-def test_each_client_replaces_what_the_other_has_collected(here, told):
-    for text in "12":
-        subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "/usr/bin/python3", "-c",
-                        "open('a', 'w').write('c')"], stdin=subprocess.DEVNULL, check=True)
-        assert tree(here) == {"a": "c"}
-        run_all("submit", Path("a").write_text, [text])
+def test_a_call_rewrites_what_the_command_has_collected(here, told):
+    subprocess.run([f"{BUILD}/millrace", "run", "--collect", ".", "--", "/usr/bin/python3", "-c",
+                    "open('a', 'w').write('c')"], stdin=subprocess.DEVNULL, check=True)
+    assert tree(here) == {"a": "c"}
+    run_all("submit", Path("a").write_text, ["2"])
     assert tree(here) == {"a": "2"} and not told()
 
 

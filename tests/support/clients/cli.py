@@ -27,11 +27,12 @@ class Client:
         self.env = environment(MILLRACE_URL=url, **env)
 
     def run(self, *words, status=OK, text=True, **more):
-        """The ended process, whose exit status is the expected one. Without text its output is bytes."""
+        """The ended process, whose exit status is the expected one, or one of a set. Without text it has bytes."""
         more.setdefault("timeout", 120 * patience())  # as seconds_to_start() grows too
         ended = subprocess.run([PROGRAM, *map(str, words)], env=self.env, capture_output=True, text=text, **more)
-        assert ended.returncode == status, (words, ended.returncode, ended.stdout[-2000:], ended.stderr)
-        if text and status not in (OK, JOB):
+        expected = status if isinstance(status, set) else {status}
+        assert ended.returncode in expected, (words, ended.returncode, ended.stdout[-2000:], ended.stderr)
+        if text and ended.returncode not in (OK, JOB):
             assert all(line.startswith("millrace: ") for line in ended.stderr.splitlines()), ended.stderr
             assert ended.stderr
         return ended

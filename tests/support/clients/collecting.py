@@ -5,7 +5,6 @@ A step is a shell line that runs in the local folder, or a list of shell lines t
 A sweep sends the folder except for the names that start with "own", and collects into it.
 A tuple has sweeps that overlap: all are sent before the first is collected."""
 
-import hashlib
 import os
 import subprocess
 from typing import NamedTuple
@@ -15,6 +14,7 @@ class Case(NamedTuple):
     steps: list
     files: dict  # the whole folder afterwards, as from tree()
     told: str = ""  # a text that the last sweep's warning has; "": there is no warning
+    fails: bool = False  # whether the last sweep does
 
 
 LONG = "n" * 251
@@ -23,6 +23,7 @@ ARRAY = "mkdir -p own/c; cd own; touch .zarray; "
 NODE = """mkdir -p own/c; cd own; echo '{"node_type": "%s"}' > zarr.json; """
 CHUNKS = {"own/c/0": "", "own/c/1": ""}
 MIXED = "/own/ mixes new files with older ones"
+SHARED = "so each has its own"
 ORDER = "daebc"
 DATE = "; ".join(f"touch -d @1600000000.{tenths} {name}" for tenths, name in enumerate(ORDER))
 IS_ORDERED = f'test "$(ls -tr ? | paste -sd "")" = {ORDER}'
@@ -37,29 +38,35 @@ CASES = {
     "new": Case([["mkdir -p a/b; echo 1 > a/b/x", "mkdir a; : > 'a/y z'"]], {"a/b/x": "1", "a/y z": ""}),
     "sent": Case(["echo 0 > x", ["echo 1 >> x"]], {"x": "0\n1"}),
     "collected": Case(["echo 1 > x", ["cat x > own"], "echo 2 > x", ["cat x > own"]], {"own": "2", "x": "2"},
-                      "is now replaced"),
+                      "own is replaced"),
+    "of_another_command": Case([["echo 1 >> own"], ["echo 2 >> own"]], {"own": "1", "own.run-1": "2"},
+                               "another command line", True),
     "collected_and_sent": Case([["echo 1 >> x"], ["echo 2 >> x"]], {"x": "1\n2"}),
-    "equal_appends": Case(["echo 0 > x", ["echo 1 >> x"] * 3], {"x": "0\n1"}, "x, which has it only once"),
+    "equal_appends": Case(["echo 0 > x", ["echo 1 >> x"] * 2], {"x": "0\n1", "x.run-2": "0\n1"}, "not whole", True),
     "equal_rewrites": Case(["echo 0 > x", ["echo 123 > x"] * 2], {"x": "123"}),
     "appends_of_two_sweeps": Case([["echo 1 >> x", "echo 2 >> x"], ["echo 3 >> x", "echo 4 >> x"]],
-                                  {"x": "1\n3", "x.run-2": "2", "x.run-2-2": "1\n4"}, "x.run-2-2"),
-    "equal_copy": Case([["echo 1 > own", "echo 2 > own"]] * 2, {"own": "1", "own.run-2": "2"}, "own.run-2"),
+                                  {"x.run-1": "1", "x.run-2": "2", "x.run-1-2": "3", "x.run-2-2": "4"},
+                                  "another command line", True),
+    "equal_copy": Case([["echo 1 > own", "echo 2 > own"]] * 2, {"own.run-1": "1", "own.run-2": "2"}, SHARED),
     "copy_in_a_renamed_folder": Case(["touch own", ["mkdir own; echo 1 > own/x"], ["mkdir own; echo 2 > own/x"]],
-                                     {"own": "", "own.run-1/x": "1", "own.run-1/x.run-1": "2"}, "x.run-1"),
+                                     {"own": "", "own.run-1/x": "1", "own.run-1/x.run-1": "2"}, "a link", True),
     "edited": Case([["echo 1 > own.txt"], "echo mine > own.txt", ["echo 2 > own.txt"]],
-                   {"own.txt": "mine", "own.run-1.txt": "2"}, "own.run-1.txt"),
+                   {"own.txt": "mine", "own.run-1.txt": "2"}, "own.run-1.txt", True),
     "equal_local": Case(["echo 1 > own", ["echo 1 > own"]], {"own": "1"}),
-    "equal_runs": Case([["echo 1 > x", "echo 1 > x"]], {"x": "1"}),
+    "equal_local_and_runs": Case(["echo 1 > own", ["echo 1 >> own"] * 2], {"own": "1", "own.run-2": "1"},
+                                 "not whole", True),
+    "equal_runs": Case([["echo 1 >> x"] * 3], {f"x.run-{n}": "1" for n in "123"}, SHARED),
+    "empty_runs": Case([["touch x"] * 2], {"x": ""}),
     "two_runs": Case(["echo 0 > x", ["echo 1 > x", "echo 2 > x", "echo 3 > x"]],
-                     {"x": "1", "x.run-2": "2", "x.run-3": "3"}, "x.run-2"),
+                     {"x": "1", "x.run-2": "2", "x.run-3": "3"}, "x.run-2", True),
     "two_runs_again": Case([["echo 1 > own", "echo 2 > own"], ["echo 1 > own", "echo 3 > own"]],
-                           {"own": "1", "own.run-2": "2", "own.run-2-2": "3"}, "own.run-2-2"),
+                           {"own.run-1": "1", "own.run-2": "2", "own.run-2-2": "3"}, "own.run-2-2", True),
     "both_names_taken": Case(["echo a > own; echo b > own.run-1", ["echo 1 > own"]],
-                             {"own": "a", "own.run-1": "b", "own.run-1-2": "1"}, "own.run-1-2"),
+                             {"own": "a", "own.run-1": "b", "own.run-1-2": "1"}, "own.run-1-2", True),
     "long_name": Case([[f"echo 1 > {LONG}.csv", f"echo 2 > {LONG}.csv"]],
-                      {f"{LONG}.csv": "1", f"{LONG[:245]}.run-2.csv": "2"}, ".run-2.csv"),
+                      {f"{LONG[:245]}.run-{n}.csv": n for n in "12"}, SHARED),
     "read_only": Case([["echo 1 > own"], "chmod a-w own", ["echo 2 > own"]],
-                      {"own": "1", "own.run-1": "2"}, "own.run-1"),
+                      {"own": "1", "own.run-1": "2"}, "own.run-1", True),
     "executable": Case(["touch x y", ["echo 1 > x; chmod +x x y"], "test -x x; test -x y"], {"x": "1", "y": ""}),
     "private": Case([["touch a b c; chmod 600 a; chmod 700 b; chmod 640 c; mkdir -m 700 d e; touch d/x"],
                      modes("a b c d e", "600 700 640 700 700")], dict.fromkeys(["a", "b", "c", "d/x"], "")),
@@ -69,26 +76,29 @@ CASES = {
                            modes("x y d", "600 600 700")], {"d/x": "", "x": "1", "y": ""}),
     "copy_of_a_private_file": Case(["echo 1 > x; chmod 600 x", ["cp x y"], modes("y", "600")], {"x": "1", "y": "1"}),
     "private_in_a_conflict": Case(["touch own", ["umask 77; echo 1 > own"], modes("own.run-1", "600")],
-                                  {"own": "", "own.run-1": "1"}, "own.run-1"),
-    "file_against_folder": Case([["mkdir x; echo 1 > x/y", "echo 2 > x"]], {"x/y": "1", "x.run-2": "2"}, "x.run-2"),
-    "folder_against_file": Case([["echo 1 > x", "mkdir x; echo 2 > x/y"]], {"x": "1", "x.run-2/y": "2"}, "x.run-2"),
+                                  {"own": "", "own.run-1": "1"}, "own.run-1", True),
+    "file_against_folder": Case([["mkdir x; echo 1 > x/y", "echo 2 > x"]], {"x/y": "1", "x.run-2": "2"}, "x.run-2",
+                                True),
+    "folder_against_file": Case([["echo 1 > x", "mkdir x; echo 2 > x/y"]], {"x": "1", "x.run-2/y": "2"}, "x.run-2",
+                                True),
     "link_to_a_file_outside": Case(["ln -s ../outside/x own", ["echo 1 > own"]],
-                                   {"own": "-> ../outside/x", "own.run-1": "1"}, "own.run-1"),
+                                   {"own": "-> ../outside/x", "own.run-1": "1"}, "own.run-1", True),
     "link_to_a_folder_outside": Case(["ln -s ../outside own", ["mkdir own; echo 1 > own/x"]],
-                                     {"own": "-> ../outside", "own.run-1/x": "1"}, "own.run-1"),
+                                     {"own": "-> ../outside", "own.run-1/x": "1"}, "own.run-1", True),
     "link_to_a_hidden_folder": Case(["mkdir .git; ln -s .git own", ["mkdir own; echo 1 > own/x"]],
-                                    {"own": "-> .git", "own.run-1/x": "1"}, "own.run-1"),
+                                    {"own": "-> .git", "own.run-1/x": "1"}, "own.run-1", True),
     "link_to_a_folder_inside": Case(["mkdir own2; ln -s own2 own", ["mkdir own; echo 1 > own/x"]],
                                     {"own": "-> own2", "own2/x": "1"}),
     "new_link": Case([["mkdir d; echo 1 > x; ln -s ../x d/l"]], {"x": "1", "d/l": "-> ../x"}),
-    "links_of_two_runs": Case([["ln -s a l", "ln -s a l", "ln -s b l"]], {"l": "-> a", "l.run-3": "-> b"}, "l.run-3"),
+    "links_of_two_runs": Case([["ln -s a l", "ln -s a l", "ln -s b l"]], {"l.run-1": "-> a", "l.run-3": "-> b"},
+                              SHARED),
     "link_replaces_a_sent_file": Case(["touch x y; chmod +x x", ["ln -sf y x"], "test ! -x y"], {"x": "-> y", "y": ""}),
     "new_link_leads_out": Case([["ln -s ../outside away"]], {}, "is absolute or leads out"),
     "new_link_to_a_hidden_name": Case(
         ["mkdir .git; ln -s .git own", ["ln -s .git/hooks a; ln -s .bashrc b; ln -s own/x c; ln -s __pycache__ d"]],
         {"own": "-> .git"}, "hidden"),
     "link_to_a_cache": Case(["mkdir -p own2/__pycache__; ln -s own2/__pycache__ own", ["mkdir own; echo 1 > own/x"]],
-                            {"own": "-> own2/__pycache__", "own.run-1/x": "1"}, "own.run-1"),
+                            {"own": "-> own2/__pycache__", "own.run-1/x": "1"}, "own.run-1", True),
     "removed": Case(["mkdir d; touch d/x d/y", ["rm d/x"] * 2], {"d/x": "", "d/y": ""}, "such as d/x."),
     "hidden": Case([["mkdir -p .a/d; touch .b .a/c .a/d/.zarray x"] * 2], {"x": ""}, ".a, .b"),
     "hidden_and_sent": Case(["mkdir -p d/.a; touch d/.a/b d/.c", TRACK, ["cat d/.a/b d/.c > x"], "rm -rf .git"],
@@ -99,19 +109,23 @@ CASES = {
     "zarr": Case([["mkdir -p s/a; touch " + " ".join(ZARR)] * 2], dict.fromkeys(ZARR, "")),
     "zarr_rewritten": Case(["mkdir s; echo i8 > s/.zarray; echo 1 > s/0", ["echo f8 > s/.zarray; echo 1.0 > s/0"]],
                            {"s/.zarray": "f8", "s/0": "1.0"}),
-    "zarr_old_chunk": Case([[ARRAY + "touch c/0 c/1"], [ARRAY + "touch c/0"] * 2], CHUNKS | {"own/.zarray": ""}, MIXED),
+    "zarr_old_chunk": Case([[ARRAY + "touch c/0 c/1"], [ARRAY + "touch c/0"] * 2], CHUNKS | {"own/.zarray": ""}, MIXED,
+                           True),
+    "zarr_of_equal_runs": Case([[ARRAY + "echo i8 | tee .zarray > c/0"] * 2], {"own/.zarray": "i8", "own/c/0": "i8"}),
+    "zarr_chunk_of_two_runs": Case([[ARRAY + f"echo {n} > c/0" for n in "12"]],
+                                   {"own/.zarray": "", "own/c/0": "1", "own/c/0.run-2": "2"}, "not whole", True),
     "zarr_of_the_user": Case([ARRAY + "echo i8 > .zarray", ([ARRAY + "touch c/0 c/1"],)],
-                             CHUNKS | {"own/.zarray": "i8", "own/.zarray.run-1": ""}, MIXED),
+                             CHUNKS | {"own/.zarray": "i8", "own/.zarray.run-1": ""}, ".zarray.run-1", True),
     "zarr_filled_twice": Case([ARRAY + "touch .DS_Store", *[[ARRAY + "touch c/0", ARRAY + "touch c/1"]] * 2],
                               CHUNKS | {"own/.zarray": "", "own/.DS_Store": ""}),
     "zarr_sent_and_resized": Case(["mkdir s; touch s/.zarray s/0", ["echo 2 > s/.zarray"]],
                                   {"s/.zarray": "2", "s/0": ""}),
     "zarr_3_old_chunk": Case([[NODE % "array" + f"touch c/{n}"] for n in (0, 1)],
-                             CHUNKS | {"own/zarr.json": '{"node_type": "array"}'}, MIXED),
+                             CHUNKS | {"own/zarr.json": '{"node_type": "array"}'}, MIXED, True),
     "zarr_3_group": Case([[NODE % "group" + f"touch c/{n}"] for n in (0, 1)],
                          CHUNKS | {"own/zarr.json": '{"node_type": "group"}'}),
     "zarr_of_two_runs": Case([["echo 1 > .zattrs", "echo 2 > .zattrs"]],
-                             {".zattrs": "1", ".zattrs.run-2": "2"}, ".zattrs.run-2"),
+                             {".zattrs.run-1": "1", ".zattrs.run-2": "2"}, SHARED),
     "zarr_names_of_no_file": Case([["mkdir .zgroup; touch .zgroup/x; ln -s x .zarray"]], {}, ".zarray, .zgroup"),
     "same_line_same_file": Case([["echo 1 > own"]] * 2, {"own": "1"}),
     "times_sent": Case([DATE, [IS_ORDERED + " && echo ordered"]], dict.fromkeys(ORDER, "")),
@@ -126,31 +140,18 @@ CASES = {
     "time_after_chmod": Case(["touch -d @1600000000 x", ["chmod +x x"], "test $(stat -c %Y x) = 1600000000"],
                              {"x": ""}),
     "overlapping_appends": Case(["echo 0 > x", (["echo 1 >> x"], ["echo 2 >> x"], ["echo 3 >> x"])],
-                                {"x": "0\n1", "x.run-1": "0\n2", "x.run-1-2": "0\n3"}, "changed by another job"),
-    "overlapping_equal_appends": Case(["echo 0 > x", (["echo 1 >> x"],) * 2], {"x": "0\n1"}, "has it only once"),
+                                {"x": "0\n1", "x.run-1": "0\n2", "x.run-1-2": "0\n3"}, "changed by another job", True),
+    "overlapping_equal_appends": Case(["echo 0 > x", (["echo 1 >> x"],) * 2], {"x": "0\n1", "x.run-1": "0\n1"},
+                                      "changed by another job", True),
     "overlapping_inserts": Case(["echo 0 > x", (["sed -i 1i1 x"], ["sed -i 1i2 x"])],
-                                {"x": "1\n0", "x.run-1": "2\n0"}, "changed by another job"),
-    "overlapping_on_a_new_file": Case([(["echo 1 >> x"], ["echo 2 >> x"])], {"x": "2"}, "is now replaced"),
+                                {"x": "1\n0", "x.run-1": "2\n0"}, "changed by another job", True),
+    "overlapping_on_a_new_file": Case([(["echo 1 >> x"], ["echo 2 >> x"])], {"x": "1", "x.run-1": "2"},
+                                      "another command line", True),
     "overlapping_on_two_files": Case(["touch x y", (["echo 1 >> x"], ["echo 2 >> y"])], {"x": "1", "y": "2"}),
 }
 
 # What no client writes, whatever a worker sends. Bytes are the contents of a file, a text is the target of a link.
 REFUSED_ENTRIES = {".bashrc": b"1", ".git/.zarray": b"1", "s/.zarray/x": b"1", "s/.zarray2": b"1", "s/.zattrs": "x"}
-
-# The field `writer` of a ledger's entry for x, and the folder after another job has written "new" to x.
-LEDGER_WRITERS = {"c_run_4096": (4096 << 20 | 1, {"x": "new"}),
-                  "python_rewrote": (0x12345678_00000001, {"x": "new"}),
-                  "python_appended": (0x12345679_00000001, {"x": "old", "x.run-1": "new"})}
-
-
-def write_ledger(state, path, writer):
-    """Writes "old" to the path, and its entry in the format of 0.4.0."""
-    path.write_text("old")
-    key = hashlib.sha256(bytes(path)).digest()[:16]
-    (state / "millrace").mkdir(exist_ok=True)
-    with open(state / "millrace/collected-1", "wb") as ledger:
-        ledger.seek(int.from_bytes(key[:2]) % 32768 * 1024)
-        ledger.write(key + hashlib.sha256(b"old").digest()[:16] + bytes(16) + b"a source" + writer.to_bytes(8))
 
 
 def tree(folder):
@@ -162,8 +163,8 @@ def tree(folder):
 
 def check(case, folder, collect, detach):
     """folder is the empty working directory, and its parent is the test's own. collect(lines, names) sends the files of
-    these names, runs the lines, and returns the text of the warnings. detach(lines, names) only starts them, and
-    returns a function that does the rest."""
+    these names, runs the lines, and returns the text of the warnings and whether it has failed. detach(lines, names)
+    only starts them, and returns a function that does the rest."""
     outside = folder.parent / "outside"
     outside.mkdir()
     for step in case.steps:
@@ -172,9 +173,9 @@ def check(case, folder, collect, detach):
             subprocess.run(["sh", "-ec", step], cwd=folder, check=True)
         elif isinstance(step, tuple):
             for finish in [detach(lines, names) for lines in step]:
-                told = finish()
+                told, has_failed = finish()
         else:
-            told = collect(step, names)
-    assert tree(folder) == case.files
+            told, has_failed = collect(step, names)
+    assert (tree(folder), has_failed) == (case.files, case.fails), told
     assert not os.listdir(outside)
     assert told.count(case.told) == 1 if case.told else not told, told

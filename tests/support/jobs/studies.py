@@ -59,7 +59,7 @@ if __name__ == "__main__":
     with tempfile.NamedTemporaryFile("w", dir=".", delete=False) as file:
         json.dump({"primes": sum(found)}, file)
     os.replace(file.name, name + ".json")
-    open("VERSION", "w").write("1.2\\n")
+    open(name + ".version", "w").write("1.2\\n")
     print(name, sum(found))
 """}),
     "python: training that resumes": Study("python3 -m train {} :::: configs.txt", {
@@ -125,7 +125,7 @@ int main(int argc, char **argv) {
 scratch=$(mktemp -d)
 trap 'rm -r "$scratch"' EXIT
 mkdir -p aligned
-find ref -type f -name '*.fa' -printf '%p %s\\n' > ref/genome.fai
+find ref -type f -name '*.fa' -printf '%p %s\\n' > "ref/genome.$3.fai"
 sort "$1" "$2" | uniq -c > "$scratch/counts"
 gzip -n < "$scratch/counts" > "aligned/$3.gz"
 mv "$scratch/counts" "aligned/$3.counts"

@@ -7,10 +7,11 @@
 
 int main(void)
 {
-    for (unsigned char in[10]; fread(in, sizeof in, 1, stdin) == 1;) {
-        struct file_facts f = {in[0], in[1], in[2], in[3], in[4], in[5], in[6], in[7], in[8], in[9]};
+    for (unsigned char in[6]; fread(in, sizeof in, 1, stdin) == 1;) {
+        struct file_facts f = {in[0], in[1], in[2], in[3], in[4], in[5]};
+        enum verdict      v = verdict_of(&f);
 
-        printf("%c%c%c", (int)verdict_of(&f), (int)verdict_origin(&f, false), (int)verdict_origin(&f, true));
+        printf("%c%c%c", (int)v, (int)verdict_origin(&f, v, false), (int)verdict_origin(&f, v, true));
     }
     return 0;
 }

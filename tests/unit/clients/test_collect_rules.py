@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from collecting import LEDGER_WRITERS, REFUSED_ENTRIES, tree, write_ledger
+from collecting import REFUSED_ENTRIES, tree
 from harness import BUILD
 from lacking import lacking
 from python_client import millrace  # noqa: F401 (puts the package on the path)
@@ -23,34 +23,28 @@ from millrace._pickles.records import Written
 from millrace.packer.hidden import CACHES, ZARR_FILES
 
 ROOT = Path(__file__).parents[3]
-OPENED = "", "w", "a"
 
 
 @pytest.fixture(scope="module")
 def verdicts():
-    rows = itertools.product(By, Contents, Sent, OPENED, Origin, *[(False, True)] * 5)
+    rows = itertools.product(By, Contents, Sent, Origin, *[(False, True)] * 2)
     return {facts: verdict_of(facts) for facts in map(Facts._make, rows)}
 
 
 def test_both_clients_decide_alike_for_all_inputs(verdicts):
-    asked = b"".join(bytes(facts._replace(opened=OPENED.index(facts.opened))) for facts in verdicts)
-    answers = iter(subprocess.check_output([f"{BUILD}/collect-probe"], input=asked))
+    answers = iter(subprocess.check_output([f"{BUILD}/collect-probe"], input=b"".join(map(bytes, verdicts))))
     for facts, verdict in verdicts.items():
-        assert [*itertools.islice(answers, 3)] == [verdict, origin_of(facts, False), origin_of(facts, True)], facts
+        origins = [origin_of(facts, verdict, is_extension) for is_extension in (False, True)]
+        assert [*itertools.islice(answers, 3)] == [verdict, *origins], facts
     assert set(verdicts.values()) == set(Verdict)
 
 
-def test_no_input_loses_the_rows_of_another_writer_silently(verdicts):
+def test_only_a_sent_file_or_one_of_the_same_command_line_is_replaced(verdicts):
     for facts, verdict in verdicts.items():
-        assert facts.is_writable or not verdict.replaces, facts
-        if facts.sent == Sent.LOCAL or facts.writer in (By.SAME_RUN, By.SAME_PROCESS):
-            continue
         if verdict.replaces:
-            assert facts.writer not in (By.USER, By.OTHER_RUN) and facts.opened != "a", facts
-        if verdict == Verdict.REPLACE:
-            assert (facts.opened, facts.sent) == ("w", Sent.NONE), facts
-        if verdict == Verdict.KEEP and facts.contents != Contents.BOTH_EMPTY:
-            assert facts.contents == Contents.EQUAL and not facts.has_appends, facts
+            assert facts.is_writable and facts.writer != By.OTHER_RUN, facts
+            assert facts.sent == Sent.LOCAL or facts.writer in (By.SAME_RUN, By.SAME_COMMAND), facts
+        assert verdict != Verdict.KEEP or facts.contents != Contents.OTHER, facts
 
 
 def test_both_clients_and_the_manual_list_the_same_names():
@@ -84,7 +78,7 @@ def test_a_hidden_entry_is_refused(folder, name):
 @pytest.mark.parametrize("target", ["..", "../got/y", "{top}/y", "up/y", "later/.."])
 def test_a_link_that_may_lead_out_is_left_out(folder, target):
     (folder.path / "up").symlink_to("..")
-    assert "is not collected" in place(folder, "x", target.format(top=folder.path)).loss
+    assert "is not collected" in place(folder, "x", target.format(top=folder.path)).notice
     assert tree(folder.path) == {"up": "-> .."}
 
 
@@ -96,12 +90,10 @@ def test_an_existing_folder_is_entered_if_mkdir_refuses_it_as_on_nfs(folder):
     assert tree(folder.path) == {"d/x": "1"}
 
 
-@pytest.mark.parametrize("name", LEDGER_WRITERS)
-def test_an_entry_of_release_0_4_0_says_whether_calls_appended(folder, tmp_path, name):
-    writer, files = LEDGER_WRITERS[name]
-    write_ledger(tmp_path, folder.path / "x", writer)
-    place(folder, "x", b"new")
-    assert tree(folder.path) == files
+def test_parts_that_later_calls_append_never_take_the_plain_name(folder):
+    for source in "abc":
+        assert not place(folder, "x", b"row", source=source, mode="a").conflict
+    assert tree(folder.path) == dict.fromkeys(["x.run-1", "x.run-1-2", "x.run-1-3"], "row")
 
 
 def test_a_ledger_that_cannot_be_written_is_no_longer_trusted(folder):

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Executor(collect=): takes the files out of the results of jobs. gathering.py is the worker's side.
 
-Calls that are submitted while others are unfinished, and all calls of one map, count as the runs of one sweep: if their
-files of one name differ, all are kept. Later calls replace them.
+Calls that are submitted while others are unfinished, and all calls of one map, count as the runs of one sweep: if
+several write one name, all their files are kept.
 """
 from __future__ import annotations
 
@@ -115,10 +115,11 @@ class Collector:
         self.kept = KeptCopies()
         self._lock = threading.RLock()
         self._unfinished: set[Future[Any]] = set()
+        self._placed_count = 0  # at most so many of them have their files, and are about to be done
         self._runs: Iterator[Run] = iter(())
         self._told: set[tuple[str, str]] = set()
         self._arrays = ZarrArrays()
-        self._mixed: set[Path] = set()  # the arrays that a warning has named
+        self._mixed: set[Path] = set()  # the arrays that were reported
         self._feeders: weakref.WeakSet[object] = weakref.WeakSet()  # maps and readers that may bring more calls
 
     def add(self, future: Future[Any], series: Series | None) -> Run:
@@ -128,8 +129,6 @@ class Collector:
             if not (series and series.runs) and all(one.done() for one in self._unfinished):
                 self._runs = zip(itertools.repeat(uuid.uuid4().hex), itertools.count(1))
                 self.kept.check(is_map=series is not None)
-                if series:
-                    self.begin_map()
             runs = series and series.runs or self._runs
             if series and not series.runs:
                 series.runs = runs
@@ -137,10 +136,6 @@ class Collector:
             self._unfinished.add(future)
             future.add_done_callback(self._forget)
             return next(runs)
-
-    def begin_map(self) -> None:
-        """Like a second sweep, a new map also replaces the files that C code or child processes write."""
-        self._folder.recent.clear()
 
     def begin_calls(self, feeder: object) -> None:
         """Until end_calls(), the sweep goes on even while no call is unfinished."""
@@ -150,21 +145,34 @@ class Collector:
         self._feeders.discard(feeder)
         self._check_arrays()
 
+    def end_reading(self, reader: object) -> None:
+        """For a reader of a named map that has had all results. Raises FileExistsError."""
+        self._feeders.discard(reader)
+        if array := self._find_mixed():
+            raise FileExistsError(MIXED_ARRAY.format(array))
+
     def _forget(self, future: Any) -> None:
         with self._lock:
+            self._placed_count = max(self._placed_count - 1, 0)
             self._unfinished.discard(future)
         if not self._unfinished:
             self._check_arrays()
 
     def _check_arrays(self) -> None:
-        """Does nothing before the end of the sweep: any call may still replace an old chunk."""
+        """For a sweep that has no call left to raise, such as one that was cancelled."""
+        if array := self._find_mixed():
+            hazards.warn(MIXED_ARRAY.format(array))
+
+    def _find_mixed(self) -> Path | None:
+        """Finds nothing before the end of the sweep: any call may still replace an old chunk."""
         with self._lock:
-            if self._feeders or not all(one.done() for one in self._unfinished):
-                return
+            is_over = len(self._unfinished) <= self._placed_count or all(one.done() for one in self._unfinished)
+            if self._feeders or not is_over:
+                return None
             arrays, self._arrays = self._arrays, ZarrArrays()
         if array := arrays.find_mixed(self._is_from, self._mixed):
             self._mixed.add(array)
-            hazards.warn(MIXED_ARRAY.format(array))
+        return array
 
     def _is_from(self, path: Path, source: str) -> bool:
         with sources.files_lock:
@@ -202,17 +210,22 @@ class Collector:
             written.append((file.call, placed.name))
             with self._lock:
                 self._arrays.add_file(file, self._folder.path / placed.name)
-            if placed.loss:
-                notices.setdefault(("", placed.loss), placed.loss.format(self._folder.path / placed.name))
-            if placed.cause:
-                notices.setdefault((file.source, placed.cause), f"{file.name} was collected as {placed.name} in "
-                                   f"{self._folder.path}: {placed.cause}. Further such files are named likewise.")
+            if placed.notice:
+                notices.setdefault(("", placed.notice), placed.notice.format(self._folder.path / placed.name))
+            if placed.conflict:
+                done.errors.setdefault(file.call, FileExistsError(
+                    f"the call has run, but {file.name} was collected as {placed.name} in {self._folder.path}: "
+                    f"{placed.conflict}"))
             elif file.sent:  # the call itself may have removed it, or a folder above it
                 done.new.update(itertools.accumulate(file.name.split("/"), "{}/{}".format))
             elif placed.action != REPLACE:
                 done.new.add(file.name.rstrip("/"))
         if written:
             self._sync(written, done.errors)
+        with self._lock:
+            self._placed_count = min(self._placed_count + len(result.head["calls"]), len(self._unfinished))
+        if result.head["calls"] and (array := self._find_mixed()):
+            done.errors.setdefault(len(result.head["calls"]) - 1, FileExistsError(MIXED_ARRAY.format(array)))
         with self._lock:
             untold = [text for key, text in notices.items() if key not in self._told]
             self._told.update(notices)

@@ -24,17 +24,19 @@ MARK_MIN = 1 << 16  # a lower mark is part of the C client's number of a run
 
 
 class Origin(IntEnum):
-    """Whether a file took the place of the one that its job was sent, and if so, whether it starts with that."""
+    """How a file got its name. cli/results/files/ledger.h describes the values."""
 
     UNSENT = 0
     EXTENDED = 1
     REWRITTEN = 2
+    FOUND = 3
+    SHARED = 4
 
 
 class Entry(NamedTuple):
     digest: bytes  # its first DIGEST_BYTES
     created: bytes  # the time in the source's id, or zeros
-    command: bytes  # only the C client knows one
+    command: bytes  # the start of the SHA-256 of a command line, or zeros
     origin: int
     source: bytes  # the start of its SHA-256
     mark: int  # the file's version, and in the lowest bit whether calls have appended

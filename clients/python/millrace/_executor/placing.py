@@ -11,6 +11,7 @@ import itertools
 import os
 import re
 import stat
+import sys
 import uuid
 import weakref
 from collections.abc import Iterable, Iterator
@@ -21,45 +22,38 @@ from typing import NamedTuple
 from .. import _durable
 from .._pickles.records import Written
 from .._worker.gathering import blocks_of, link_digest
-from .._worker.watching import APPENDED
+from .._worker.watching import APPENDED, REWRITTEN
 from ..packer.hidden import CACHES, hidden_part
 from . import torn
 from .ledger import DIGEST_BYTES, MARK_MIN, Entry, Ledger, Origin, Slot
 from .times import FileTimes
 from .verdict import By, Contents, Facts, Sent, Verdict, origin_of, verdict_of
+from .zarr_arrays import is_in_store
 
 NAME_BYTES = 255
+COMMAND_BYTES = 7
+C_FILE_BITS = 20  # the C client's writer has the run above so many bits
 NOT_ON_WINDOWS = re.compile(r"[\\:]|[. ]$|^(con|prn|aux|nul|com\d|lpt\d) *(\.|$)", re.IGNORECASE)
 
 CREATE, KEEP, REPLACE = "create", "keep", "replace"
-# Why a file gets another name, and the remedy.
+# Why a file cannot have its name, and the remedy.
 LOCAL_FILE = ("what has that name here is a link, is read-only, or is not what was sent or last collected. Remove it "
-              "first, or collect into another folder")
-CAUSES = {
-    Verdict.RENAME_TWO_RUNS: "several calls wrote different files of that name. Give each call a name of its own",
+              "first, send it with files=, or collect into another folder")
+CONFLICTS = {
+    Verdict.RENAME_TWO_RUNS: "another call wrote it too, so it is not whole. Give each call a name of its own",
     Verdict.RENAME_LOCAL_FILE: LOCAL_FILE,
     Verdict.RENAME_READ_ONLY: LOCAL_FILE,
-    Verdict.RENAME_KEPT_COPY:
-        "the file of that name is from an earlier conflict. Delete the copies that you do not need",
-    Verdict.RENAME_PARTIAL:
-        "calls may have appended to it, and each process on the workers has only its own part. Join the parts, or "
-        "give each call a name of its own",
+    Verdict.RENAME_OTHER_COMMAND:
+        "it came from other calls or another command line. Remove it first, send it with files=, or collect into "
+        "another folder",
     Verdict.RENAME_CHANGED:
         "it was changed by another job after it was sent to this one. Merge them; jobs that overlap need their own "
         "file names",
 }
-# What may be lost although a file has its own name.
-LOSSES = {
-    Verdict.KEEP_EQUAL_APPENDS:
-        "several calls added the same text to their copies of {}, which has it only once. Return the text, or give "
-        "each call a file of its own.",
-    Verdict.REPLACE_NEWER_JOB:
-        "{} came from a newer job and is now replaced, as further files may be. To keep both, collect each into its "
-        "own folder.",
-    Verdict.REPLACE_EARLIER_JOB:
-        "{} came from earlier calls and is now replaced, as further files may be. If C code or a child process "
-        "appends to it, send it with files=, or give each map a file of its own.",
-}
+SHARED = ("several calls or processes wrote one name, so each has its own file, such as {}. Join the parts, or give "
+          "each call a name of its own.")
+REPLACED = ("{} is replaced, as are any other files that this program has made before. If C code or a child process "
+            "appends to a file, send it with files=.")
 BAD_LINK = ("the link {} is not collected, because it is absolute or leads out, its target is hidden, or the "
             "folder cannot have links. Write a copy instead.")
 
@@ -67,17 +61,33 @@ BAD_LINK = ("the link {} is not collected, because it is absolute or leads out, 
 class Placed(NamedTuple):
     name: str
     action: str
-    cause: str  # why it has another name; "" if it has its own
-    loss: str = ""  # a warning, with {} for the path
+    conflict: str  # why it has another name, and the local file stays; or ""
+    notice: str = ""  # with {} for the path
+
+
+class Arrival(NamedTuple):
+    """A file under a temporary name: a new one, or that of another call which has to leave its name."""
+
+    file: Written
+    temporary: Path
+    entry: Entry
+    is_rerun: bool = False
+
+
+class Tried(NamedTuple):
+    verdict: Verdict
+    action: str = KEEP
+    displaced: Arrival | None = None
 
 
 class Folder:
-    """Not thread-safe. recent: the paths that were placed; a file that a call may have appended to replaces none."""
+    """Not thread-safe."""
 
     def __init__(self, path: Path) -> None:
         self.path, self._ledger = path, Ledger()
-        self.recent: set[Path] = set()
         self.times = FileTimes()
+        self._command = hashlib.sha256(ascii(sys.argv).encode()).digest()[:COMMAND_BYTES]
+        self._placed: set[Path] = set()  # later calls of this executor are no repeat of its command line
         weakref.finalize(self, self._ledger.close).atexit = False  # calls may still end at exit
 
     def place(self, file: Written, blocks: Iterable[bytes], is_rerun: bool = False) -> Placed:
@@ -105,15 +115,10 @@ class Folder:
                 torn.mark(new, file.digest)
             elif not self._make_link(new, file.target):
                 return Placed(file.name, KEEP, "", BAD_LINK)
-            for path in (folder / one for one in _candidates(name, file.run)):
-                action, verdict = self._try_name(file, new, path, bool(cause), is_rerun)
-                if not verdict.renames:
-                    break
-                file, cause = file._replace(sent=None), CAUSES[verdict] if path.name == name else cause
+            placed = self._choose_name(Arrival(file, new, _entry(file, self._command), is_rerun), folder / name)
         finally:
             new.unlink(missing_ok=True)
-        self.recent.add(path)
-        return Placed(path.relative_to(self.path).as_posix(), action, cause, LOSSES.get(verdict, ""))
+        return placed._replace(conflict=cause or placed.conflict)
 
     def sync(self, names: Iterable[str]) -> None:
         """Makes what was placed under these names outlast a power cut. Thread-safe. Raises OSError."""
@@ -147,41 +152,119 @@ class Folder:
                 path.symlink_to(target)
         return path.is_symlink()
 
-    def _try_name(self, file: Written, new: Path, path: Path, is_renamed: bool, is_rerun: bool) -> tuple[str, Verdict]:
-        """Returns the action, which is carried out unless the verdict asks for another name."""
-        entry, action, verdict = _entry(file), CREATE, Verdict.REPLACE
-        may_touch = False  # an equal file, as in touch_equal of the C client
-        with self._ledger.slot(str(path)) as slot:
-            if os.path.lexists(path):
-                local = _digest(path, path.lstat().st_mode)
-                facts = self._facts(file, path, local, slot.entry, is_renamed, is_rerun)
-                is_torn = facts.is_writable and not file.target and torn.is_part_of(path, local, new)
-                verdict = Verdict.REPLACE if is_torn else verdict_of(facts)
-                action = REPLACE if verdict.replaces else KEEP
-                may_touch = facts.is_writable and facts.writer in (By.USER, By.EARLIER_JOB) and not path.is_symlink()
-                is_extension = ((facts.sent, facts.contents) == (Sent.LOCAL, Contents.LONGER) and not file.target
-                                and _starts_with_sent(file, new, path.lstat().st_size))
-                entry = entry._replace(origin=origin_of(facts, is_extension))
-            if not verdict.renames:
-                _carry_out(action, file, new, path, slot, entry)
-                if action != KEEP or may_touch:
-                    self.times.add(path, file, needs_touch=action == KEEP)
-        return action, verdict
+    def _choose_name(self, new: Arrival, path: Path) -> Placed:
+        tried = self._try_name(new, path, is_own=True)
+        if not tried.verdict.renames:
+            return self._describe(path, tried, "")
+        conflict = ""
+        if tried.displaced:
+            conflict = self._rename_for_run(tried.displaced, path, "").conflict
+            tried.displaced.temporary.unlink(missing_ok=True)  # not after an error: the fleet may no longer have it
+        return self._rename_for_run(new, path, CONFLICTS.get(tried.verdict, conflict))
 
-    def _facts(self, file: Written, path: Path, local: str, stored: Entry | None, is_renamed: bool,
-               is_rerun: bool) -> Facts:
-        """local: the digest of the path."""
-        status = path.lstat()
-        old = stored if stored and local.startswith(stored.digest.hex()) else None
+    def _rename_for_run(self, new: Arrival, own: Path, conflict: str) -> Placed:
+        new = new._replace(file=new.file._replace(sent=None))
+        paths = map(own.with_name, itertools.islice(_candidates(own.name, new.file.run), 1, None))
+        while (tried := self._try_name(new, path := next(paths), is_own=False)).verdict.renames:
+            conflict = conflict or CONFLICTS.get(tried.verdict, "")
+        return self._describe(path, tried, conflict)._replace(notice="" if conflict else SHARED)
+
+    def _describe(self, path: Path, tried: Tried, conflict: str) -> Placed:
+        self._placed.add(path)
+        return Placed(path.relative_to(self.path).as_posix(), tried.action, conflict,
+                      REPLACED if tried.verdict == Verdict.REPLACE_EARLIER else "")
+
+    def _try_name(self, new: Arrival, path: Path, *, is_own: bool) -> Tried:
+        """Carries out the verdict, unless that asks for another name. Only its own name is taken from another file."""
+        file = new.file
+        with self._ledger.slot(str(path)) as slot:
+            if _is_shared(slot.entry, new, path):
+                return Tried(Verdict.SHARE)
+            if not os.path.lexists(path):
+                _carry_out(CREATE, file, new.temporary, path, slot, new.entry)
+                self.times.add(path, file, needs_touch=False)
+                return Tried(Verdict.REPLACE, CREATE)
+            local, size = _digest(path, path.lstat().st_mode), path.lstat().st_size
+            is_known = slot.entry and slot.entry.origin != Origin.SHARED and local.startswith(slot.entry.digest.hex())
+            old = slot.entry if is_known else None
+            facts = self._facts(new, path, local, old)
+            if facts.is_writable and not file.target and torn.is_part_of(path, local, new.temporary):
+                verdict = Verdict.REPLACE
+            else:
+                verdict = _verdict_of_call(facts, new, old, size)
+            if verdict == Verdict.SHARE and is_own and old:
+                slot.entry = old._replace(origin=Origin.SHARED)
+                return Tried(verdict, displaced=_displace(path, local, old, file.mode))
+            if verdict.renames:
+                return Tried(verdict)
+            action = REPLACE if verdict.replaces else KEEP
+            is_extension = (facts.sent == Sent.LOCAL and file.size > size and not file.target
+                            and _starts_with_sent(file, new.temporary, size))
+            entry = new.entry._replace(origin=origin_of(facts, verdict, is_extension))
+            _carry_out(action, file, new.temporary, path, slot, entry)
+            is_recent = old and (old.source == entry.source or _is_newer(old, entry))  # see touch_equal of the C client
+            if action != KEEP or facts.is_writable and not is_recent and not path.is_symlink():
+                self.times.add(path, file, needs_touch=action == KEEP)
+            return Tried(verdict, action)
+
+    def _facts(self, new: Arrival, path: Path, local: str, old: Entry | None) -> Facts:
+        """local: the digest of the path. old: its entry, if that has these contents."""
+        file, status, writer = new.file, path.lstat(), self._writer(new, path, old) if old else By.USER
         if local == file.digest:
-            contents = Contents.EQUAL if status.st_size else Contents.BOTH_EMPTY
+            contents = Contents.EQUAL if status.st_size and not file.target else Contents.NO_DATA
         else:
-            contents = Contents.LONGER if file.size > status.st_size else Contents.OTHER
-        return Facts(writer=_writer(old, _entry(file), is_rerun) if old else By.USER, contents=contents,
-                     sent=Sent.NONE if not file.sent else Sent.LOCAL if file.sent == local else Sent.OTHER,
-                     opened=file.mode, origin=old.origin if old else Origin.UNSENT,
-                     had_appends=bool(old and old.has_appends), is_writable=bool(status.st_mode & stat.S_IWUSR),
-                     is_renamed=is_renamed, has_grown=file.has_grown, is_recent=path in self.recent)
+            contents = Contents.OTHER
+        return Facts(writer, contents, Sent.NONE if not file.sent else Sent.LOCAL if file.sent == local else Sent.OTHER,
+                     origin=old.origin if old else Origin.UNSENT, is_writable=bool(status.st_mode & stat.S_IWUSR),
+                     is_in_zarr=writer == By.OTHER_RUN and is_in_store(path, self.path))
+
+    def _writer(self, new: Arrival, path: Path, old: Entry) -> By:
+        if old.source != new.entry.source:
+            is_repeat = old.command == new.entry.command and path not in self._placed
+            return By.SAME_COMMAND if is_repeat else By.OTHER_COMMAND
+        is_same = _is_same_process(old, new.entry) or new.is_rerun and old.run == new.entry.run
+        return By.SAME_RUN if is_same else By.OTHER_RUN
+
+
+def _verdict_of_call(facts: Facts, new: Arrival, old: Entry | None, local_size: int) -> Verdict:
+    """Adds what the worker has seen of the calls to the rules of both clients."""
+    file, verdict = new.file, verdict_of(facts)
+    replace = Verdict.REPLACE if facts.is_writable else Verdict.RENAME_READ_ONLY
+    if old and _is_same_process(old, new.entry):  # calls have at most appended in between
+        return replace if file.size > local_size and facts.contents == Contents.OTHER else Verdict.KEEP
+    if facts.contents == Contents.NO_DATA or facts.sent == Sent.LOCAL and facts.contents == Contents.EQUAL:
+        return Verdict.KEEP
+    if file.mode == APPENDED:
+        if facts.sent == Sent.LOCAL:
+            return replace
+        if old and old.origin == Origin.UNSENT:
+            return Verdict.SHARE
+        return verdict if verdict in CONFLICTS else Verdict.RENAME_LOCAL_FILE
+    if not old or file.mode != REWRITTEN and not file.target:
+        return verdict
+    if facts.contents == Contents.EQUAL and not file.has_grown and not old.has_appends:
+        return Verdict.KEEP
+    if verdict not in (Verdict.REPLACE_EARLIER, Verdict.RENAME_OTHER_COMMAND):
+        return verdict
+    return Verdict.RENAME_OTHER_COMMAND if _is_newer(old, new.entry) else replace
+
+
+def _is_shared(stored: Entry | None, new: Arrival, path: Path) -> bool:
+    """A part that calls have appended does not take the name either while an earlier sweep's parts are there."""
+    if not stored or stored.origin != Origin.SHARED:
+        return False
+    _, first_part = itertools.islice(_candidates(path.name, stored.run), 2)
+    return stored.source == new.entry.source or (new.entry.has_appends and not os.path.lexists(path)
+                                                 and os.path.lexists(path.with_name(first_part)))
+
+
+def _displace(path: Path, digest: str, entry: Entry, mode: str) -> Arrival:
+    """Moves the file of this entry to a temporary name. mode: how the other writer has opened its file."""
+    status = path.lstat()
+    run = entry.run if entry.mark >= MARK_MIN else (entry.mark << 32 | entry.run) >> C_FILE_BITS
+    file = Written(path.name, 0, "", run, 0, APPENDED if entry.has_appends else mode, None, digest, status.st_size,
+                   target=os.readlink(path) if path.is_symlink() else "")
+    return Arrival(file, path.replace(path.with_name(f".millrace-{uuid.uuid4().hex}")), entry)
 
 
 def _digest(path: Path, mode: int) -> str:
@@ -203,12 +286,12 @@ def _starts_with_sent(file: Written, path: Path, size: int) -> bool:
     return digest.hexdigest() == file.sent
 
 
-def _writer(old: Entry, new: Entry, is_rerun: bool) -> By:
-    if old.source != new.source:
-        return By.NEWER_JOB if any(new.created) and old.created > new.created else By.EARLIER_JOB
-    if (old.run, old.mark | 1) == (new.run, new.mark | 1):
-        return By.SAME_PROCESS
-    return By.SAME_RUN if is_rerun and old.run == new.run else By.OTHER_RUN
+def _is_same_process(old: Entry, new: Entry) -> bool:
+    return (old.source, old.run, old.mark | 1) == (new.source, new.run, new.mark | 1)
+
+
+def _is_newer(old: Entry, new: Entry) -> bool:
+    return any(new.created) and old.created > new.created
 
 
 def _created(source: str) -> bytes:
@@ -220,9 +303,9 @@ def _source_key(source: str) -> bytes:
     return hashlib.sha256(source.encode()).digest()[:8]
 
 
-def _entry(file: Written) -> Entry:
+def _entry(file: Written, command: bytes) -> Entry:
     mark = file.version % 2 ** 31 * 2 + (file.has_grown or file.mode == APPENDED)
-    return Entry(bytes.fromhex(file.digest)[:DIGEST_BYTES], _created(file.source), b"", Origin.UNSENT,
+    return Entry(bytes.fromhex(file.digest)[:DIGEST_BYTES], _created(file.source), command, Origin.UNSENT,
                  _source_key(file.source), mark if mark >= MARK_MIN else mark + MARK_MIN, file.run)
 
 

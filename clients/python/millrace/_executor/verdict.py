@@ -1,15 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Decides what happens to a collected file whose name is taken. It does no I/O.
 
-cli/results/files/verdict.c is the same function; tests/unit/clients/test_collect_rules.py compares the two for all
-inputs.
+cli/results/files/verdict.c has the same functions; tests/unit/clients/test_collect_rules.py compares the two for all
+inputs. placing.py first applies what only Python has seen: how a call opened the file.
 """
 from __future__ import annotations
 
 from enum import IntEnum
 from typing import NamedTuple
 
-from .._worker.watching import APPENDED, REWRITTEN
 from .ledger import Origin
 
 
@@ -17,21 +16,18 @@ class By(IntEnum):
     """Who wrote the local file."""
 
     USER = 0  # the ledger does not have these contents
-    EARLIER_JOB = 1
-    OTHER_COMMAND = 2  # only the C client knows commands
-    NEWER_JOB = 3
-    OTHER_RUN = 4  # of the same map
-    SAME_RUN = 5
-    SAME_PROCESS = 6  # calls have at most appended in between
+    OTHER_COMMAND = 1
+    SAME_COMMAND = 2  # an earlier executor of a program with this command line
+    OTHER_RUN = 3  # of the same map
+    SAME_RUN = 4
 
 
 class Contents(IntEnum):
     """The new file, compared with the local one."""
 
-    BOTH_EMPTY = 0
+    NO_DATA = 0  # both are empty, or the same link
     EQUAL = 1
-    LONGER = 2
-    OTHER = 3
+    OTHER = 2
 
 
 class Sent(IntEnum):
@@ -46,42 +42,31 @@ class Facts(NamedTuple):
     writer: By
     contents: Contents
     sent: Sent
-    opened: str  # REWRITTEN, APPENDED, or "" if that is unknown
     origin: int  # the Origin of the local file
-    had_appends: bool  # calls appended to the local file
     is_writable: bool
-    is_renamed: bool  # the name, or that of a folder above, comes from a conflict
-    has_grown: bool  # later calls appended to the new file
-    is_recent: bool  # the local file arrived since the last map began
-
-    @property
-    def has_appends(self) -> bool:
-        return self.has_grown or self.opened == APPENDED
+    is_in_zarr: bool  # a store reads a missing file as zeros, so none may leave its name
 
 
 class Verdict(IntEnum):
-    """All but KEEP and REPLACE come with a warning."""
+    """Each RENAME is a conflict: the local file stays, and the call raises."""
 
     KEEP = 0
-    KEEP_EQUAL_APPENDS = 1
-    REPLACE = 2
-    REPLACE_EARLIER_JOB = 3
-    REPLACE_OTHER_COMMAND = 4
-    REPLACE_NEWER_JOB = 5
-    RENAME_TWO_RUNS = 6
-    RENAME_LOCAL_FILE = 7
-    RENAME_READ_ONLY = 8
-    RENAME_KEPT_COPY = 9
-    RENAME_PARTIAL = 10
-    RENAME_CHANGED = 11
+    REPLACE = 1
+    REPLACE_EARLIER = 2
+    SHARE = 3  # both files get the names of their runs
+    RENAME_TWO_RUNS = 4
+    RENAME_LOCAL_FILE = 5
+    RENAME_READ_ONLY = 6
+    RENAME_OTHER_COMMAND = 7
+    RENAME_CHANGED = 8
 
     @property
     def renames(self) -> bool:
-        return self >= Verdict.RENAME_TWO_RUNS
+        return self >= Verdict.SHARE
 
     @property
     def replaces(self) -> bool:
-        return self >= Verdict.REPLACE and not self.renames
+        return self in (Verdict.REPLACE, Verdict.REPLACE_EARLIER)
 
 
 def verdict_of(facts: Facts) -> Verdict:
@@ -89,54 +74,33 @@ def verdict_of(facts: Facts) -> Verdict:
     return Verdict.RENAME_READ_ONLY if verdict.replaces and not facts.is_writable else verdict
 
 
-def origin_of(facts: Facts, is_extension: bool) -> int:
+def origin_of(facts: Facts, verdict: Verdict, is_extension: bool) -> int:
     """Returns the Origin for the ledger. is_extension: the new file is the local one with more bytes."""
-    if not verdict_of(facts).replaces:
-        return facts.origin
+    if not verdict.replaces:
+        return Origin.FOUND if facts.writer in (By.USER, By.OTHER_COMMAND) else facts.origin
     if facts.sent == Sent.LOCAL:
         return Origin.EXTENDED if is_extension else Origin.REWRITTEN
-    return facts.origin if facts.sent == Sent.OTHER else Origin.UNSENT
+    return facts.origin if facts.writer == By.SAME_RUN else Origin.UNSENT
+
+
+def _adds_nothing(facts: Facts) -> bool:
+    """Equal files count twice if each run may have added its own row."""
+    if facts.contents != Contents.EQUAL:
+        return facts.contents == Contents.NO_DATA
+    return (facts.sent == Sent.LOCAL or facts.is_in_zarr or facts.writer == By.SAME_RUN
+            or facts.sent == Sent.OTHER and facts.origin == Origin.REWRITTEN)
 
 
 def _if_writable(facts: Facts) -> Verdict:
-    is_equal = facts.contents == Contents.EQUAL
-    if facts.writer == By.SAME_PROCESS:
-        return Verdict.REPLACE if facts.contents == Contents.LONGER else Verdict.KEEP
-    if facts.contents == Contents.BOTH_EMPTY or is_equal and facts.sent == Sent.LOCAL:
+    if _adds_nothing(facts):
         return Verdict.KEEP
-    if is_equal and facts.writer == By.USER:
-        return Verdict.KEEP_EQUAL_APPENDS if facts.has_appends else Verdict.KEEP
-    if is_equal and not facts.has_appends:
-        is_repeated = facts.sent == Sent.OTHER and facts.origin == Origin.EXTENDED and facts.writer != By.SAME_RUN
-        return Verdict.KEEP_EQUAL_APPENDS if is_repeated else Verdict.KEEP
-    if facts.is_renamed:
-        return Verdict.RENAME_KEPT_COPY
-    if facts.writer in (By.OTHER_RUN, By.SAME_RUN):
-        return _within_map(facts)
-    if facts.sent == Sent.LOCAL:
+    if facts.writer == By.OTHER_RUN:
+        return Verdict.SHARE if facts.origin == Origin.UNSENT and not facts.is_in_zarr else Verdict.RENAME_TWO_RUNS
+    if facts.writer == By.SAME_RUN or facts.sent == Sent.LOCAL:
         return Verdict.REPLACE
-    return Verdict.RENAME_LOCAL_FILE if facts.writer == By.USER else _between_jobs(facts)
-
-
-def _within_map(facts: Facts) -> Verdict:
-    if facts.had_appends or facts.has_appends:
-        return Verdict.REPLACE if facts.sent == Sent.LOCAL and facts.opened == APPENDED else Verdict.RENAME_PARTIAL
-    return Verdict.REPLACE if facts.writer == By.SAME_RUN else Verdict.RENAME_TWO_RUNS
-
-
-def _between_jobs(facts: Facts) -> Verdict:
-    if facts.sent == Sent.OTHER and facts.origin != Origin.UNSENT:
+    if facts.sent == Sent.OTHER and facts.origin in (Origin.EXTENDED, Origin.REWRITTEN):
         return Verdict.RENAME_CHANGED
-    if _may_be_partial(facts):
-        return Verdict.RENAME_PARTIAL
-    if facts.writer != By.EARLIER_JOB:
-        return Verdict.REPLACE_NEWER_JOB if facts.writer == By.NEWER_JOB else Verdict.REPLACE_OTHER_COMMAND
-    is_independent = facts.opened == REWRITTEN and facts.sent == Sent.NONE
-    return Verdict.REPLACE if is_independent else Verdict.REPLACE_EARLIER_JOB
-
-
-def _may_be_partial(facts: Facts) -> bool:
-    """Whether a local call might have kept what earlier calls wrote there."""
-    if facts.opened == REWRITTEN:
-        return facts.has_grown and facts.is_recent
-    return facts.has_appends or facts.had_appends or facts.is_recent
+    if facts.contents == Contents.EQUAL:
+        return Verdict.KEEP
+    return {By.USER: Verdict.RENAME_LOCAL_FILE, By.OTHER_COMMAND: Verdict.RENAME_OTHER_COMMAND,
+            By.SAME_COMMAND: Verdict.REPLACE_EARLIER}[facts.writer]

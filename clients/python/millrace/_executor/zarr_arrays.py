@@ -33,6 +33,12 @@ class ZarrArrays:
         return None
 
 
+def is_in_store(path: Path, top: Path) -> bool:
+    """Searches the folders from `top` down."""
+    return any(os.path.exists(top / folder / name) for folder in path.relative_to(top).parents
+               for name in (".zarray", ".zgroup", "zarr.json"))
+
+
 def _is_group(metadata: Path) -> bool:
     """Separate jobs may add arrays to a group."""
     with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):

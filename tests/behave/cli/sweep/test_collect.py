@@ -16,7 +16,7 @@ import uuid
 import pytest
 
 from callers import Caller, KeyFile, start_fleet
-from cli import JOB, LOCAL, USAGE, Client
+from cli import JOB, LOCAL, OK, USAGE, Client
 from collecting import CASES, check, tree
 
 SIM = 'mkdir -p results empty; echo "x$1" > results/run_$1.csv; ln -s run_$1.csv results/link_$1; echo saved $1'
@@ -55,9 +55,9 @@ def warnings(ended):
     return "\n".join(line for line in ended.stderr.splitlines() if line.startswith(("millrace: ", "All results")))
 
 
-def follow(client, ended, verb):
+def follow(client, ended, verb, **more):
     """Runs the last command with this verb that the client has suggested."""
-    return client.run(*shlex.split(re.findall(f"`millrace ({verb} [^`]*)`", ended.stderr)[-1]))
+    return client.run(*shlex.split(re.findall(f"`millrace ({verb} [^`]*)`", ended.stderr)[-1]), **more)
 
 
 def parallel(folder, *words):
@@ -68,18 +68,21 @@ def parallel(folder, *words):
 # ---- files
 
 
-@pytest.mark.not_core(but=["edited", "two_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten", "private",
+@pytest.mark.not_core(but=["edited", "equal_runs", "link_to_a_folder_outside", "hidden", "zarr_rewritten", "private",
                            "overlapping_appends", "new_link_to_a_hidden_name", "zarr_old_chunk"])
 @pytest.mark.parametrize("case", CASES)
 def test_rules(client, here, case):
     def start(lines, names, options=""):
         options += "".join(f" --with {one}" for one in names)
-        return sweep(client, f"{options} --collect .", 'eval "$1"', *lines)
+        return sweep(client, f"{options} --collect .", 'eval "$1"', *lines, status={OK, JOB})
+
+    def outcome(ended):
+        return warnings(ended), ended.returncode == JOB
 
     def detach(lines, names):
         started = start(lines, names, "-d")
-        return lambda: warnings(follow(client, started, "results"))
-    check(CASES[case], here, lambda lines, names: warnings(start(lines, names)), detach)
+        return lambda: outcome(follow(client, started, "results", status={OK, JOB}))
+    check(CASES[case], here, lambda lines, names: outcome(start(lines, names)), detach)
 
 
 @pytest.mark.not_core
@@ -95,16 +98,17 @@ def test_row_of_the_same_command_line__is_not_replaced_silently(client, here, op
     for seed, text, count in (1, "a", 0), (1, "a", 0), (2, "a", 1), (2, "b", 1):
         ended = client.run("run", *options, "--collect", ".", "--set", f"SEED={seed}", "--",
                            "sh", "-c", f"echo $SEED $(cat) >> {path}", input=text)
-        assert ended.stderr.count("x came from an earlier job") == count
+        assert ended.stderr.count("x is replaced") == count
         assert tree(here) == {"other": "", "x": f"{seed} {text}"}
 
 
 @pytest.mark.not_core
 def test_sent_file_collected_into_another_folder__is_replaced_by_the_next_job(client, here):
     (here / "x").write_text("0")
-    for value in 1, 2:
-        ended = sweep(client, "--with x --collect got", "echo $1 >> x", value)
-    assert tree(here) == {"x": "0", "got/x": "02"} and "now replaced" in ended.stderr
+    for value in "1", "2":
+        (here / "row").write_text(value)
+        ended = sweep(client, "--with x --with row --collect got", "cat $1 >> x", "row")
+    assert tree(here) == {"x": "0", "row": "2", "got/x": "02"} and "x is replaced" in ended.stderr
 
 
 def test_sent_file_removed_before_a_checkpoint__is_there_again_with_one_warning(client, here):
@@ -155,25 +159,18 @@ def test_retry__adds_its_files_and_replaces_none_of_another_run(client, here, na
     (here / "s").write_text("echo $1 > x")
     client.run("retry", name, "--with", "s")
     for _ in range(2):
-        assert "x.run-1" in follow(client, ended, "results").stderr
-        assert tree(here / "got") == {"x": "b", "x.run-1": "a"}
+        assert "several runs wrote got/x," in follow(client, ended, "results").stderr
+        assert tree(here / "got") == {"x.run-1": "a", "x.run-2": "b"}
 
 
 @pytest.mark.not_core
-def test_files_of_another_command_line__are_replaced_with_one_warning(client, here):
+def test_files__are_replaced_only_by_their_own_command_line(client, here):
     script = "od -N8 /dev/urandom | tee -a x y"
-    for value, writers in ("a", []), ("a", ["an earlier job"]), ("b", ["another command line"]):
-        for ended in (client.run("run", "--collect", "r", "--", "sh", "-c", script, value, input=""),
-                      sweep(client, "--collect s", script, value)):
-            assert re.findall("came from (.*) and is now replaced", ended.stderr) == writers
-
-
-@pytest.mark.not_core
-def test_file_of_a_newer_job__is_replaced_with_a_warning(client, here, name):
-    old, _ = (sweep(client, f"--name {name}{n} --collect .", "od -N8 /dev/urandom | tee x", 1) for n in "12")
-    for count in 1, 0:
-        assert client.run("results", f"{name}1", "--collect", ".").stderr.count("x came from a newer job") == count
-        assert (here / "x").read_text() == old.stdout
+    for value, status, replaced in ("a", OK, 0), ("a", OK, 1), ("b", JOB, 0):
+        for ended in (client.run("run", "--collect", "r", "--", "sh", "-c", script, value, input="", status=status),
+                      sweep(client, "--collect s", script, value, status=status)):
+            assert ended.stderr.count("is replaced") == replaced
+    assert tree(here).keys() == {f"{folder}/{name}{end}" for folder in "rs" for name in "xy" for end in ("", ".run-1")}
 
 
 @pytest.mark.not_core
@@ -181,7 +178,7 @@ def test_file_edited_after_it_was_sent__is_kept(client, here):
     (here / "x").write_text("sent")
     started = sweep(client, "-d --with x --collect .", "echo $1 > x", "run")
     (here / "x").write_text("edited")
-    assert "differs from what was sent" in follow(client, started, "results").stderr
+    assert "differs from what was sent" in follow(client, started, "results", status=JOB).stderr
     assert tree(here) == {"x": "edited", "x.run-1": "run"}
 
 
@@ -189,26 +186,31 @@ def test_file_edited_after_it_was_sent__is_kept(client, here):
 def test_file_behind_a_link__is_kept_and_the_link_named_as_the_cause(client, here):
     (here.parent / "real").write_text("sent\n")
     (here / "x").symlink_to(here.parent / "real")
-    assert "x is a link" in sweep(client, "--with . --collect .", "echo $1 >> x", "run").stderr
+    assert "x is a link" in sweep(client, "--with . --collect .", "echo $1 >> x", "run", status=JOB).stderr
     assert [(here / file).read_text() for file in ("x", "x.run-1")] == ["sent\n", "sent\nrun\n"]
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("state", ["state", "/dev/null"])
-def test_clients_at_once__leave_each_file_once(client, here, name, state):
-    client.env["XDG_STATE_HOME"] = str(here.parent / state)
+def test_equal_rows_without_a_ledger__are_all_kept(client, here):
+    client.env["XDG_STATE_HOME"] = "/dev/null"
+    sweep(client, "--collect .", "echo row >> x", 1, 2)
+    assert tree(here) == {"x.run-1": "row", "x.run-2": "row"}
+
+
+@pytest.mark.not_core
+def test_clients_at_once__leave_each_file_once(client, here, name):
     sweep(client, f"-d --name {name} --collect .", "for i in $(seq 50); do echo $1 > $i; done", "a", "b")
     for process in [client.start("results", name, "--wait", "--collect", ".") for _ in range(3)]:
         process.communicate(timeout=120)
         assert process.returncode == 0
-    assert tree(here) == {f"{i}{end}": text for i in range(1, 51) for end, text in (("", "a"), (".run-2", "b"))}
+    assert tree(here) == {f"{i}{end}": text for i in range(1, 51) for end, text in ((".run-1", "a"), (".run-2", "b"))}
 
 
 @pytest.mark.not_core
 def test_folder_out__has_one_form_for_any_number_of_files(client, here):
     sweep(client, "--collect {1}", "echo t > {out}/t; test $1 = one || { echo p > {out}/p; echo own > p; }",
           "one", "two")
-    assert tree(here) == {"one/t": "t", "two/t": "t", "two/p": "own", "two/p.run-2": "p"}
+    assert tree(here) == {"one/t": "t", "two/t": "t", "two/p.run-2": "own", "two/p.run-2-2": "p"}
 
 
 @pytest.mark.not_core

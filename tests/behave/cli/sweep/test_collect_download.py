@@ -10,7 +10,7 @@ import tarfile
 import pytest
 
 from cli import AWAY, INTERRUPTED, OK, REFUSED, Client
-from collecting import LEDGER_WRITERS, REFUSED_ENTRIES, tree, write_ledger
+from collecting import REFUSED_ENTRIES, tree
 from harness import eventually
 from scripted_gateway import ID, gateway, part, problem  # noqa: F401 (a fixture)
 
@@ -62,16 +62,6 @@ def test_hidden_entries__are_named_once_and_only_those_of_zarr_are_written(clien
     answers.append(lambda call: call.send(200, archive(entries), TYPE))
     assert re.findall(r"(\S+) is left out", client.run(*FETCH).stderr) == [".bashrc"]
     assert tree(tmp_path) == {"got/s/.zgroup": "1"}
-
-
-@pytest.mark.parametrize("name", LEDGER_WRITERS)
-def test_entry_of_release_0_4_0__says_whether_calls_appended(client, answers, tmp_path, name):
-    writer, files = LEDGER_WRITERS[name]
-    (tmp_path / "got").mkdir()
-    write_ledger(pathlib.Path(client.env["XDG_STATE_HOME"]), tmp_path / "got/x", writer)
-    answers.append(lambda call: call.send(200, archive({"x": b"new"}), TYPE))
-    client.run(*FETCH)
-    assert tree(tmp_path / "got") == files
 
 
 def test_broken_download__goes_on_where_it_was(client, answers, tmp_path):
