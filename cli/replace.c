@@ -40,6 +40,19 @@ mode_t replace_draft_mode(const char *target)
     return !lstat(target, &st) && S_ISREG(st.st_mode) ? 0600 : 0666;
 }
 
+mode_t replace_closed_rights(const char *readers)
+{
+    return !readers ? 0 : strcmp(readers, "group") ? S_IRWXG | S_IRWXO : S_IRWXO;
+}
+
+void replace_close_target(const char *target, mode_t closed)
+{
+    struct stat st;
+
+    if (closed && !replace_is_foreign_link(target) && !stat(target, &st) && S_ISREG(st.st_mode))
+        (void)chmod(target, st.st_mode & MODE_BITS & ~closed);
+}
+
 int replace_create(const char *draft, int flags, mode_t mode)
 {
     int fd = open(draft, flags | O_CREAT | O_EXCL | O_CLOEXEC, mode);

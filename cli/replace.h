@@ -27,6 +27,12 @@ int replace_create(const char *draft, int flags, mode_t mode);
 /* The same for writing with stdio. Returns NULL with errno. */
 FILE *replace_create_stream(const char *draft, mode_t mode);
 
+/* Returns the rights that a job's result must not give. readers: `private` of its record, or NULL. */
+mode_t replace_closed_rights(const char *readers);
+
+/* Takes these rights from target, if that is a regular file, so that replace_file does not pass them on. */
+void replace_close_target(const char *target, mode_t closed);
+
 /* Renames source to target. If target is a regular file, its mode and, where permitted, its owner are kept. Returns 0,
  * or an errno and leaves source in place. */
 int replace_file(const char *source, const char *target);

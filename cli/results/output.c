@@ -302,14 +302,18 @@ static enum outcome write_result(struct output *out, int64_t number, const json_
     struct writer writer;
     char         *tag = tag_of(out, line), *target;
     bool          is_plain = count_of(line, "bytes") && !tag && !unpack_is_archive(line);
+    mode_t        mask = writer_protect(path, line);
     enum outcome  o;
 
     if (is_plain && !d->downloaded) { /* such a download can start again */
         d->size = count_of(line, "bytes");
-        return job_result(out->cli, text_of(line, "id"), NULL, path);
+        o = job_result(out->cli, text_of(line, "id"), NULL, path);
+        umask(mask);
+        return o;
     }
     target = is_plain && path ? realpath(path, NULL) : NULL; /* job_result also follows a link */
     writer_open(&writer, target ? target : path, tag);
+    umask(mask);
     d->writer = &writer;
     o = writer_close(&writer, read_result(out, number, line, d));
     d->writer = NULL;

@@ -33,9 +33,11 @@ static enum outcome deliver_archive(struct unpack *u, const json_t *record, int6
 {
     char          real[PATH_MAX];
     struct writer writer;
+    mode_t        mask = writer_protect(file, record);
     enum outcome  o;
 
     writer_open(&writer, file && realpath(file, real) ? real : file, NULL); /* a link stays, as in fetch_into */
+    umask(mask);
     o = writer_close(&writer, unpack_job(u, record, number, NULL, &(struct sink){writer_take, &writer}));
     fflush(stdout);
     if (!file)
@@ -46,6 +48,15 @@ static enum outcome deliver_archive(struct unpack *u, const json_t *record, int6
         complain("files may be missing; `millrace result %s%s` tries again", text_of(record, "id"), option);
         free(option);
     }
+    return o;
+}
+
+static enum outcome deliver_plain(struct cli *cli, const json_t *record, const char *accept, const char *file)
+{
+    mode_t       mask = writer_protect(file, record);
+    enum outcome o = job_deliver(cli, record, accept, file);
+
+    umask(mask);
     return o;
 }
 
@@ -60,7 +71,7 @@ enum outcome single_deliver(struct cli *cli, const json_t *record, const char *a
 
     unpack_init(&unpack, cli, collect, index ? text_or(record, "group", id) : id, "");
     o = unpack_is_archive(record) ? deliver_archive(&unpack, record, number, file)
-                                  : job_deliver(cli, record, accept, file);
+                                  : deliver_plain(cli, record, accept, file);
     if (!o)
         o = unpack_kept(&unpack, record, number);
     remarks_add(&remarks, record);

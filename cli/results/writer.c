@@ -11,6 +11,17 @@
 #include "cli/durable.h"
 #include "cli/replace.h"
 
+mode_t writer_protect(const char *path, const json_t *job)
+{
+    mode_t closed = replace_closed_rights(json_string_value(json_object_get(job, "private")));
+    mode_t before = umask(closed);
+
+    umask(before | closed);
+    if (path)
+        replace_close_target(path, closed);
+    return before;
+}
+
 void writer_open(struct writer *w, const char *path, const char *tag)
 {
     struct stat st = {0};

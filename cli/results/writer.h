@@ -3,6 +3,9 @@
 #ifndef MILLRACE_CLI_WRITER_H
 #define MILLRACE_CLI_WRITER_H
 
+#include <jansson.h>
+#include <sys/stat.h>
+
 #include "cli/cli.h"
 
 struct writer {
@@ -12,6 +15,9 @@ struct writer {
     int         error;
     bool        is_mid_line;
 };
+
+/* Keeps the job's result private at the path, if it is. Returns the umask to restore once the file is created. */
+mode_t writer_protect(const char *path, const json_t *job);
 
 /* path: NULL for standard output. tag: put before each line, or NULL. writer_close reports an error. */
 void writer_open(struct writer *w, const char *path, const char *tag);

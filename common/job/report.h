@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <sys/types.h>
 
 #define REPORT_CAUSE_BYTES 400
 #define REPORT_OUTPUT_BYTES 4096
@@ -70,6 +71,7 @@ struct program_report {
     int64_t temporary; /* files that it left in /tmp or /dev/shm, and that may be results */
     char    temporary_names[REPORT_LOST_NAMES][REPORT_NAME_BYTES];
 
+    mode_t  closed;        /* the rights that a file of its {out} denies, as from tar_closed */
     int64_t peak_bytes;    /* of memory; 0: not measured */
     int64_t reached_bytes; /* the job's memory limit, if it has memory_max and has failed at that limit; else 0 */
 };

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/clock.h"
@@ -295,7 +296,7 @@ static void end_with_names(struct buf *out, report_names names, report_names mor
     buf_text(out, "]}");
 }
 
-/* Appends the members `files`, `lost`, `temporary` and `stderr` of the job's record, each after a comma.
+/* Appends the members `files`, `lost`, `temporary`, `private` and `stderr` of the job's record, each after a comma.
  * kept_bytes: of the blob with the report's files; 0: they are lost. */
 static void put_report(struct buf *out, const struct program_report *report, uint64_t kept_bytes)
 {
@@ -314,6 +315,8 @@ static void put_report(struct buf *out, const struct program_report *report, uin
         buf_printf(out, ",\"temporary\":{\"count\":%lld", (long long)report->temporary);
         end_with_names(out, report->temporary_names, NULL);
     }
+    if (report->closed)
+        buf_printf(out, ",\"private\":\"%s\"", report->closed & S_IRWXG ? "owner" : "group");
     if (report->stderr_bytes > 0) {
         buf_printf(out, ",\"stderr\":{\"bytes\":%lld,\"tail\":", (long long)report->stderr_bytes);
         buf_json_bytes(out, report->output, strnlen(report->output, REPORT_STDERR_BYTES));

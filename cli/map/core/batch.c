@@ -70,7 +70,8 @@ static void date_as(const char *temporary, const struct plan_file *file)
 }
 
 /* 0, or errno; EMLINK for a folder that is another user's link. */
-static int put_in_place(const struct state *st, const struct plan_file *file, const char *temporary, const char *name)
+static int put_in_place(const struct state *st, const struct plan_file *file, const char *temporary, const char *name,
+                        mode_t closed)
 {
     struct buf path = {0};
     int        fault = 0;
@@ -78,7 +79,12 @@ static int put_in_place(const struct state *st, const struct plan_file *file, co
     state_path_output(st, name, &path);
     if (st->choice && choice_keeps_times(st->choice))
         date_as(temporary, file);
-    fault = has_foreign_parent(path.data, strlen(st->output) + 1) ? EMLINK : replace_file(temporary, path.data);
+    if (has_foreign_parent(path.data, strlen(st->output) + 1)) {
+        fault = EMLINK;
+    } else {
+        replace_close_target(path.data, closed);
+        fault = replace_file(temporary, path.data);
+    }
     if (fault == ENOENT) {
         fault = paths_ensure_parents(path.data, strlen(st->output) + 1, 0777);
         if (!fault)
@@ -131,7 +137,7 @@ static int put_one(struct batch *b, const struct batch_item *item)
     batch_temporary(b->state, item->index, &temporary);
     name_of(b, item, &name);
     end = ending_of(item, name.data);
-    fault = put_in_place(b->state, plan_at(b->plan, item->index), temporary.data, name.data);
+    fault = put_in_place(b->state, plan_at(b->plan, item->index), temporary.data, name.data, item->record.closed);
     if (fault && !is_of_all(fault)) {
         unlink(temporary.data);
         snprintf(detail, sizeof detail, "its output %.160s cannot be written: %s", name.data,
@@ -197,7 +203,7 @@ static bool is_in_place(const struct state *st, const struct plan *p, size_t ind
     state_path_output(st, end->output, &path);
     batch_temporary(st, index, &temporary);
     if (is_file_of(temporary.data, end->bytes))
-        is_there = is_dry || !put_in_place(st, plan_at(p, index), temporary.data, end->output);
+        is_there = is_dry || !put_in_place(st, plan_at(p, index), temporary.data, end->output, 0);
     else
         is_there = is_file_of(path.data, end->bytes);
     buf_free(&path);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/replace.h"
 #include "common/clock.h"
 #include "common/member.h"
 
@@ -35,6 +36,7 @@ void record_read(const json_t *doc, struct record *out)
     char          state[16];
 
     *out = (struct record){.state = RECORD_NONE};
+    out->closed = replace_closed_rights(json_string_value(json_object_get(doc, "private")));
     copy_text(doc, "id", out->id, sizeof out->id);
     copy_text(doc, "state", state, sizeof state);
     for (size_t i = 0; *out->id && i < sizeof states / sizeof *states; i++)

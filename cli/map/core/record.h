@@ -5,6 +5,7 @@
 
 #include <jansson.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 #include "common/err.h"
 
@@ -30,6 +31,7 @@ struct record {
     char              replaced_by[RECORD_ID_BYTES];
     uint64_t          written_bytes; /* of its output object */
     char              written_type[64];
+    mode_t            closed; /* the rights that its output must not give */
 };
 
 /* doc: as GET /jobs/ID gives it, or an answer of 202. */

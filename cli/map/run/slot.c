@@ -569,7 +569,7 @@ static void fetch(struct slot *slot)
     transfer_free(&slot->transfer);
     transfer_init(&slot->transfer, "GET", "/jobs/%s/result", slot->record.id);
     slot->transfer.into = slot->temporary.data;
-    slot->transfer.into_mode = 0666;
+    slot->transfer.into_mode = 0666 & ~slot->record.closed;
     start(slot, SLOT_FETCHING, on_fetched);
 }
 

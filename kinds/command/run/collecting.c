@@ -80,7 +80,7 @@ static enum err put_result(struct run *r, const struct spool *from)
 /* For an {out} that is no folder. One file is the result; several, such as {out}.aux and {out}.pdf, are collected. */
 static enum err put_out_file(struct run *r, int out, bool *has_several)
 {
-    struct filelist files = {.what = "output folder", .why = &r->task->why};
+    struct filelist files = {.what = "output folder", .closed = r->collect.closed, .why = &r->task->why};
     struct spool    file = {.rest = -1};
     bool            is_executable;
     enum err        e = collect_list(&files, out);

@@ -33,7 +33,7 @@
 
 #define READ_BYTES (64UL * 1024)
 #define LEFTOVERS_MS 50 /* between two checks of leftover processes; the first ones come faster */
-#define WRITERS_MS (2000L * LEFTOVERS_IDLE_S) /* longer than an idle process holds a job */
+#define WRITERS_MS (2000L * LEFTOVERS_IDLE_S)
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
 #define LANDLOCK_VARIABLES 4
@@ -184,7 +184,7 @@ static enum err prepare_folder(struct run *r)
 {
     const struct launch *l = r->launch;
     struct state_extra   written = {l->collects ? collecting_save : collecting_save_name, collecting_restore, r,
-                                    l->collects};
+                                  l->collects};
     enum err             e = l->sandbox ? make_folder(r, SANDBOX_WORK) : ERR_OK;
 
     if (!e)
@@ -395,7 +395,7 @@ static void watch_folder(struct run *r, const char *name)
 }
 
 /* Called when no process can add to the result. If standard output was all that we watched, one may still write the
- * files that will be kept, as in `tool > >(gzip > a.gz)`. Nobody has asked for those, so it gets only a short time. */
+ * files that will be kept, as in `tool > >(gzip > a.gz)`. Nobody has asked for those, so it gets only WRITERS_MS. */
 static bool await_writers(struct run *r)
 {
     if (!r->launch->keeps || !r->top || r->leftovers.folder >= 0 || r->writers_ms)
@@ -771,6 +771,8 @@ enum err launch_run(struct task *task, const struct launch *launch)
     if (e)
         return e;
     collect_open(&r.collect, task);
+    if (launch->sandbox || launch->in_place) /* other programs have the umask 077, so their modes mean nothing */
+        r.collect.closed = &task->report.closed;
     e = failure_end_report(&r, integrity_after(&r, run_to_end(&r)));
     if (e || task->is_continued)
         collect_drop(&r.collect);

@@ -75,10 +75,10 @@ struct run {
     struct spool          spool;     /* standard output, if files are collected */
     struct lost           lost;
     struct lost           written;           /* the files to keep beside the result */
-    bool                  has_no_files;      /* the search for them was made after the last write, and found none */
-    pid_t                 top;               /* of the guard's report of a program that has succeeded; else 0 */
     int64_t               writers_ms;        /* monotonic: the end of a wait for the sake of those files alone; or 0 */
     bool                  has_killed_writer; /* at that time */
+    bool                  has_no_files;      /* the search for them was made after the last write, and found none */
+    pid_t                 top;               /* of the guard's report of a program that has succeeded; else 0 */
     struct buf            failed_files;      /* the lines that end the output of its error */
     char                  unsaved[PATH_MAX]; /* for COLLECTED_UNSAVED; "": none */
     struct tail           stderr_tail;       /* `tail` also has our notes, and standard output if the job has {out} */

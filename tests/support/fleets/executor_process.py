@@ -67,8 +67,8 @@ class Done(ctypes.Structure):
                 ("stderr_bytes", ctypes.c_int64), ("files", ctypes.c_int64), ("files_names", ctypes.c_char * 128 * 3),
                 ("lost", ctypes.c_int64), ("skipped", ctypes.c_int64),
                 ("lost_names", ctypes.c_char * 128 * 3), ("temporary", ctypes.c_int64),
-                ("temporary_names", ctypes.c_char * 128 * 3), ("peak_bytes", ctypes.c_int64),
-                ("reached_bytes", ctypes.c_int64)]
+                ("temporary_names", ctypes.c_char * 128 * 3), ("closed", ctypes.c_uint32),
+                ("peak_bytes", ctypes.c_int64), ("reached_bytes", ctypes.c_int64)]
 
 
 def round_up(size):

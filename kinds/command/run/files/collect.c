@@ -74,7 +74,7 @@ enum err collect_list(struct filelist *n, int folder)
 
 enum err collect_folder(struct collect *c, int folder, bool wants_tar)
 {
-    struct filelist n = {.what = "output folder", .why = &c->outlet.task->why};
+    struct filelist n = {.what = "output folder", .closed = c->closed, .why = &c->outlet.task->why};
     enum err        e = collect_list(&n, folder);
 
     if (!e)

@@ -10,6 +10,8 @@
 #ifndef MILLRACE_COMMAND_COLLECT_H
 #define MILLRACE_COMMAND_COLLECT_H
 
+#include <sys/types.h>
+
 #include "kinds/media.h"
 #include "kinds/raw.h"
 
@@ -19,6 +21,7 @@ struct collect {
     struct outlet outlet;
     char          head[MEDIA_HEAD_BYTES]; /* the first bytes of the result */
     const char   *type;                   /* as its name or form says; NULL: nothing does */
+    mode_t       *closed;                 /* as in struct filelist, for the files of the output folder */
 };
 
 void collect_open(struct collect *c, struct task *task);

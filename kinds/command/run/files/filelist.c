@@ -131,6 +131,8 @@ enum err filelist_open(const struct filelist *f, int folder, const char *path, i
     if (*fd >= 0 && fstat(*fd, &s) == 0 && S_ISREG(s.st_mode)) {
         *size = (uint64_t)s.st_size;
         *is_executable = s.st_mode & S_IXUSR;
+        if (f->closed)
+            *f->closed |= tar_closed(s.st_mode);
         return ERR_OK;
     }
     if (*fd >= 0)
@@ -163,6 +165,7 @@ enum err filelist_copy(const struct filelist *f, int fd, const char *path, uint6
 static enum err archive_file(const struct filelist *f, int folder, const char *path, tar_put_fn *put, void *ctx)
 {
     struct stat s;
+    mode_t      mode = 0644;
     uint64_t    size;
     bool        is_executable;
     int         fd;
@@ -170,7 +173,9 @@ static enum err archive_file(const struct filelist *f, int folder, const char *p
 
     if (e || fd < 0)
         return e;
-    e = tar_begin_exact_file(path, size, f->is_in_use && !fstat(fd, &s) ? s.st_mode : 0644, 0, 0, put, ctx);
+    if ((f->is_in_use || f->closed) && !fstat(fd, &s))
+        mode = f->is_in_use ? s.st_mode : mode & ~tar_closed(s.st_mode);
+    e = tar_begin_exact_file(path, size, mode, 0, 0, put, ctx);
     if (!e)
         e = filelist_copy(f, fd, path, size, put, ctx);
     if (!e)

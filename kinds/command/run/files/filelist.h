@@ -15,6 +15,7 @@ struct filelist {
     const char      *what;        /* describes the folder in error messages */
     bool             is_in_use;   /* the folder is in use: skip special files and files that vanish */
     struct checksum *fingerprint; /* optional: receives each file's name, size, mtime and inode */
+    mode_t          *closed;      /* optional: gains tar_closed of each opened file; archives then keep that */
     char           **list;        /* owned: sorted relative paths, NULL-terminated */
     size_t           count, bytes;
     struct fault    *why; /* borrowed */

@@ -502,7 +502,7 @@ def program_calls(client):
     client("PUT", "/packages", 409, query="result=" + client.end(client.submit("/jobs/run", "arg=false")))
     group = client("POST", "/groups", 201).json()["id"]
     for line in "echo+raised+2+KeyError+>%263", "exit+1", "exit+2", "exit+3", "echo+>a&collect=1", \
-            "echo+>a;echo+>.a;echo+>/tmp/a;echo+>{out};echo+socket:+Permission+denied+>%262":
+            "echo+>a;echo+>.a;echo+>/tmp/a;echo+>{out};chmod+600+{out};echo+socket:+Permission+denied+>%262":
         writer = client.end(client.submit("/jobs/run", f"arg=sh&arg=-c&arg={line}&group={group}&label=x"))
     etag = client("GET", "/jobs/{id}/files", 200, writer).headers["ETag"]
     for status, headers in ((206, {"Range": "bytes=0-9"}), (304, {"If-None-Match": etag}), (412, {"If-Match": '"x"'}),

@@ -42,3 +42,18 @@ def test_copies_of_what_the_worker_has_made__follow_the_clients_umask(fleet, tmp
 def test_checkpoint__makes_nothing_private_or_public(fleet, tmp_path):
     assert collect(fleet, tmp_path, PAUSES) == {
         "open": 0o775, "open/a": 0o664, "closed": 0o700, "closed/a": 0o664, "b": 0o600, "key": 0o600}
+
+
+@pytest.mark.parametrize(("chmod", "mode"), [("600", 0o600), ("640", 0o660), ("644", 0o664)])
+def test_private_out__stays_private_in_each_verb(fleet, tmp_path, chmod, mode):
+    client = Client(fleet.gateways[0].url, MILLRACE_API_KEY="one", XDG_STATE_HOME=tmp_path / "ledger")
+    (tmp_path / "in").mkdir()
+    for name in "in/a", "old":
+        (tmp_path / name).write_text("1")
+        (tmp_path / name).chmod(0o664)
+    words = "--env", "sh", "--", "sh", "-c", f"echo 2 > {{out}}; chmod {chmod} {{out}}"
+    for verb in (["run", "-o", "new"], ["run", "-o", "old"], ["run", "-o", "beside", "--collect", "."],
+                 ["sweep", "--out", "swept", "--array", "1-1"], ["map", "in", "mapped"]):
+        client.run(*verb, *words, *["{index}"] * ("sweep" in verb), input="", cwd=tmp_path, umask=0o002)
+    paths = [tmp_path / name for name in ("new", "old", "beside", "swept/1")] + list(tmp_path.glob("mapped/a*"))
+    assert [path.stat().st_mode & 0o777 for path in paths] == [mode] * 5
