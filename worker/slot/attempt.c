@@ -555,8 +555,8 @@ static enum step take_answer(struct slot *s)
         bounds.room_max = s->order.result_max;
     if (outcome_of_done(&s->done, &bounds, &why))
         return attempt_fail(s, &why);
-    if (oom_has_lost_process(s)) /* as in `tool | wc -l`, whose result is then wrong */
-        return attempt_fail(s, &(struct fault){ERR_COMMAND, "the program ended with status 0"});
+    if (oom_check_result(s, &why))
+        return attempt_fail(s, &why);
     usage_report_completed(s, &s->done.report);
     if (bounds.is_open_ended)
         s->order.is_blob = s->done.is_file;

@@ -27,7 +27,7 @@ static int64_t read_kills(struct worker *w)
     return w->oom_kills;
 }
 
-bool oom_has_lost_process(const struct slot *s)
+static bool has_lost_process(const struct slot *s)
 {
     return s->usage.child && attempt_kind(s)->runs_programs &&
            atomic_load(&child_memory_use(s->usage.child)->has_oom_kill);
@@ -40,7 +40,7 @@ static bool has_failed_by_kill(struct slot *s)
 
     if (e == ERR_EXECUTOR && WIFSIGNALED(s->ended_by) && WTERMSIG(s->ended_by) == SIGKILL)
         return read_kills(s->worker) > s->shortage.oom_kills;
-    return (e == ERR_COMMAND || e == ERR_COMMAND_AGAIN || e == ERR_TIMEOUT) && oom_has_lost_process(s);
+    return (e == ERR_COMMAND || e == ERR_COMMAND_AGAIN || e == ERR_TIMEOUT) && has_lost_process(s);
 }
 
 /* A dead executor still counts as a loss, which spends no attempt. */
@@ -97,6 +97,15 @@ const char *oom_on_full(struct slot *s, int64_t total)
     if (!attempt_kind(s)->runs_programs || s->order.memory_ceiling)
         return "";
     return s->order.memory ? GROWTH_HINT : "; with memory=, fewer jobs run at once" GROWTH_HINT;
+}
+
+enum err oom_check_result(struct slot *s, struct fault *why)
+{
+    if (!has_lost_process(s))
+        return ERR_OK;
+    s->lease.is_loss = false;
+    s->lease.is_last = s->in_place.has_permit; /* it may still grow */
+    return fault_set(why, ERR_MEMORY, KILLED "%s", oom_on_full(s, cgroup_usable_memory("")));
 }
 
 enum step oom_after_failure(struct slot *s)

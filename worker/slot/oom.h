@@ -14,7 +14,8 @@ const char *oom_on_full(struct slot *s, int64_t total);
  * Returns FAIL, GROW, or PAUSE with s->rung. */
 enum step oom_after_failure(struct slot *s);
 
-/* Whether the kernel has killed a process of the slot's program for lack of memory. */
-bool oom_has_lost_process(const struct slot *s);
+/* For a program that has ended with status 0. ERR_MEMORY if the kernel has killed one of its processes: the result of
+ * `tool | wc -l` is then wrong. */
+enum err oom_check_result(struct slot *s, struct fault *why) MUST_CHECK;
 
 #endif
