@@ -36,7 +36,7 @@ struct amount_text amount_format(int64_t value, enum unit unit);
 struct amount_text amount_expected(enum unit unit, int64_t min, int64_t max);
 struct amount_text amount_expected_seconds(double min, double max);
 
-/* Parses "A-B", the range of a job array: plain digits, with A <= B <= ARRAY_MAX. */
+/* Parses "A-B", the range of a job array: plain digits without leading zeros, with A <= B <= ARRAY_MAX. */
 bool amount_read_range(const char *text, int64_t *from, int64_t *to);
 #define ARRAY_MAX 1000000000
 

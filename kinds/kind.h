@@ -149,7 +149,7 @@ struct share {
 /* A raw result as it lies: in one piece (in the store or a blob), or in as many as its group had members. */
 struct result_face {
     void       *ctx;
-    const char *layout; /* "" for one piece */
+    const char *layout; /* JSON from the record: the layout of the pieces, or the check of a single one; or "" */
     int64_t     piece_count;
     uint64_t (*size)(void *ctx, int64_t piece);
     /* Fills out with the bytes at offset; false when they cannot be had. */
