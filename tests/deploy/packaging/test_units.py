@@ -6,22 +6,20 @@ from pathlib import Path
 import pytest
 
 import host
-from harness import BUILD, IS_SANITIZED, REPOSITORY
+from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 
 SYSTEMD = Path(REPOSITORY, "deploy", "systemd")
 DROP_INS = {
     "current": (SYSTEMD / "programs.conf").read_text(),
     "0.4.0": "[Service]\nRestrictNamespaces=no\nSystemCallFilter=@mount\n"
              "ReadWritePaths=-/proc/sys/kernel/ns_last_pid\n"}
-ONCE = """
+LINE = """
 [Service]
-Type=oneshot
-Restart=no
 EnvironmentFile=
-StandardOutput=truncate:/run/printed
 ExecStart=
 ExecStart=/bin/sh /etc/line
 """
+ONCE = LINE + "Type=oneshot\nRestart=no\nStandardOutput=truncate:/run/printed\n"
 
 
 @pytest.fixture(scope="module")
@@ -40,12 +38,16 @@ def machine(tmp_path_factory):
         made.close()
 
 
-def printed_in(machine, unit, line, drop_in=""):
+def start(machine, unit, line, drop_in):
     text = (SYSTEMD / f"{unit}.service.in").read_text().replace("@programs@", "/usr/local/bin")
-    machine.run("tee", f"/etc/systemd/system/{unit}.service", input=text + drop_in + ONCE)
+    machine.run("tee", f"/etc/systemd/system/{unit}.service", input=text + drop_in)
     machine.run("tee", "/etc/line", input=line)
     machine.run("systemctl", "daemon-reload")
     machine.run("systemctl", "start", unit)
+
+
+def printed_in(machine, unit, line, drop_in=""):
+    start(machine, unit, line, drop_in + ONCE)
     return machine.run("cat", "/run/printed")
 
 
@@ -65,3 +67,13 @@ def test_the_blob_directory_is_mounted_first(machine, unit):
     assert printed_in(machine, unit, "df --output=source /var/lib/millrace/blobs").split()[-1] == "shared"
     assert "remote-fs.target" in machine.run("systemctl", "show", "--property=After", unit)
     machine.run("systemctl", "stop", "var-lib-millrace-blobs.mount")
+
+
+def test_a_worker_that_crashes_is_replaced_unless_it_was_draining(machine):
+    line = """echo start
+              mkdir "$STATE_DIRECTORY/started" 2>/dev/null || touch "$MILLRACE_READY_FILE.drained"
+              kill -9 $$"""
+    for starts in 2, 3:  # the second time, an admin uses the host again
+        start(machine, "millrace-worker", line, LINE + "RestartSec=0\nStandardOutput=append:/run/starts\n")
+        eventually(lambda: machine.try_run("systemctl", "is-active", "millrace-worker").stdout == "inactive\n")
+        assert machine.run("cat", "/run/starts") == "start\n" * starts
