@@ -34,6 +34,7 @@
 #define READ_BYTES (64UL * 1024)
 #define LEFTOVERS_MS 50 /* between two checks of leftover processes; the first ones come faster */
 #define WRITERS_MS (2000L * LEFTOVERS_IDLE_S)
+#define END_THEM "; end the script with `wait`, or stop its background processes"
 #define PATH_DEFAULT "/usr/local/bin:/usr/bin:/bin"
 #define LANG_DEFAULT "C.UTF-8"
 #define LANDLOCK_VARIABLES 4
@@ -423,33 +424,29 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
         l->work = openat(r->folder.fd, SANDBOX_WORK, OPEN_FOLDER);
     if (has_paused || r->launch->collects || r->launch->in_place || r->command->output != OUTPUT_STDOUT)
         watch_folder(r, has_paused ? FOLDER_STATE : FOLDER_OUT);
-    else if (fstat(r->guard.out, &pipe) == 0) /* fails if the pipe is closed: no writer is left */
+    if (fstat(r->guard.out, &pipe) == 0) /* fails if the pipe is closed: no writer is left */
         l->pipe = pipe.st_ino;
     l->ancestor = l->pipe || l->folder >= 0 ? report->top : 0;
     if (l->ancestor && r->task->has_leftovers)
         atomic_store(r->task->has_leftovers, true);
 }
 
-static void check_leftovers(struct run *r)
+static enum err check_leftovers(struct run *r)
 {
     struct leftovers      *l = &r->leftovers;
     enum leftovers_verdict verdict = leftovers_check(l, r->collect.outlet.len + r->spool.len);
     int64_t                now_ms = mono_ms(), waited_ms = now_ms - l->start_ms;
 
-    if (verdict == LEFTOVERS_IDLE)
-        warn(r,
-             xprintf(
-                 "millrace: killed '%s', which was idle after the program had ended. If the result needs it, end the "
-                 "script with `wait`\n",
-                 l->name));
+    if (verdict == LEFTOVERS_STALLED)
+        return failure_explain(r, ERR_COMMAND,
+                               "the program had ended, but '%s' was idle and could still print" END_THEM, l->name);
     if (verdict == LEFTOVERS_TOO_MANY)
-        warn(r,
-             xprintf(
-                 "millrace: killed more than %d processes that the program had left running. If the result needs them, "
-                 "end the script with `wait`\n",
-                 LEFTOVERS_MAX));
+        return failure_explain(r, ERR_COMMAND, "the program had ended, but more than %d processes had not" END_THEM,
+                               LEFTOVERS_MAX);
+    if (verdict == LEFTOVERS_IDLE)
+        warn(r, xprintf("millrace: killed '%s', an idle daemon that the program had left running\n", l->name));
     if (verdict == LEFTOVERS_NONE && await_writers(r))
-        return;
+        return ERR_OK;
     r->has_killed_writer = verdict == LEFTOVERS_WAIT && r->writers_ms && now_ms >= r->writers_ms;
     if (r->has_killed_writer)
         warn(r, xprintf("millrace: killed '%s', which was still running after the program had ended, so the files may "
@@ -458,7 +455,7 @@ static void check_leftovers(struct run *r)
     if (verdict != LEFTOVERS_WAIT || r->has_killed_writer) {
         l->ancestor = 0;
         guard_finish(&r->guard);
-        return;
+        return ERR_OK;
     }
     if (!r->is_wait_reported && waited_ms >= 1000) {
         note(r, xprintf("millrace: the program has ended, but '%s' is still running and may add to the result\n",
@@ -466,6 +463,7 @@ static void check_leftovers(struct run *r)
         r->is_wait_reported = true;
     }
     r->leftovers_ms = now_ms + (waited_ms < LEFTOVERS_MS ? waited_ms + 1 : LEFTOVERS_MS);
+    return ERR_OK;
 }
 
 static int64_t overdue_s(const struct run *r) { return r->task->overdue_s ? atomic_load(r->task->overdue_s) : 0; }
@@ -493,8 +491,8 @@ static enum err supervise(struct run *r)
     if (mono_ms() >= r->deadline_ms)
         return failure_explain(r, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s",
                                (long long)r->command->timeout_s, r->command->name);
-    if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms)
-        check_leftovers(r);
+    if (r->leftovers.ancestor && mono_ms() >= r->leftovers_ms && check_leftovers(r))
+        return ERR_COMMAND;
     (void)root_cache_expire();
     return integrity_during(r) ? ERR_IO : memory_check(r);
 }

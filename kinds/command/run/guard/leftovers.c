@@ -15,6 +15,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/str.h"
 #include "common/sys/proctree.h"
 #include "kinds/command/run/files/filelist.h"
 #include "kinds/command/run/sandbox/process.h"
@@ -28,7 +29,7 @@
 
 /* What one check found. */
 struct findings {
-    bool    can_write, is_writing, is_busy, are_too_many;
+    bool    can_write, has_stdout, is_writing, is_busy, are_too_many;
     int     sleeps, childless; /* processes; those that are no `sleep` and have no child do some work of their own */
     int64_t pause_ms;
 };
@@ -58,16 +59,13 @@ static bool read_threads(pid_t pid, struct process *out, bool *is_busy)
 }
 
 /* name: a symlink in /proc/PID/fd. Its mode shows whether the file is open for writing. */
-static bool leads_to_result(const struct leftovers *l, int fds, const char *name)
+static bool writes_to(int fds, const char *name, const char *prefix)
 {
-    char        target[PATH_MAX] = "", pipe[40];
+    char        target[PATH_MAX] = "";
     struct stat link;
 
-    if (fstatat(fds, name, &link, AT_SYMLINK_NOFOLLOW) || !(link.st_mode & S_IWUSR) ||
-        readlinkat(fds, name, target, sizeof target - 1) < 0)
-        return false;
-    snprintf(pipe, sizeof pipe, "pipe:[%llu]", (unsigned long long)l->pipe);
-    return l->pipe ? strcmp(target, pipe) == 0 : strncmp(target, l->path, strlen(l->path)) == 0;
+    return fstatat(fds, name, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IWUSR) &&
+           readlinkat(fds, name, target, sizeof target - 1) > 0 && starts_with(target, prefix);
 }
 
 /* Opens the process's stdin if it is an anonymous pipe; else returns -1. Under Landlock a job can point stdin to any
@@ -102,15 +100,18 @@ static bool read_descriptors(const struct leftovers *l, pid_t pid, struct findin
 {
     DIR           *fds = process_folder(pid, "fd");
     struct dirent *entry;
-    bool           holds = false;
+    bool           holds = false, has_folder = l->folder >= 0;
+    char           pipe[40];
 
     if (!fds)
         return true;
+    snprintf(pipe, sizeof pipe, "pipe:[%llu]", (unsigned long long)l->pipe);
     while (!holds && (entry = readdir(fds)))
-        holds = leads_to_result(l, dirfd(fds), entry->d_name);
-    found->is_writing |= (holds && !l->pipe) || has_unread_input(dirfd(fds));
+        holds = writes_to(dirfd(fds), entry->d_name, has_folder ? l->path : pipe);
+    found->has_stdout |= has_folder ? writes_to(dirfd(fds), "1", pipe) : holds;
+    found->is_writing |= (holds && has_folder) || has_unread_input(dirfd(fds));
     closedir(fds);
-    return holds || !l->pipe;
+    return holds || has_folder;
 }
 
 /* The duration of a `sleep` process; 0 if it exceeds PAUSE_MAX_S. */
@@ -130,6 +131,7 @@ static int64_t pause_ms_of(pid_t pid)
 static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
 {
     struct process process;
+    bool           is_named = found->has_stdout; /* such a process is the one to blame */
 
     if (!read_threads(pid, &process, &found->is_busy))
         return false;
@@ -140,7 +142,8 @@ static bool examine(struct leftovers *l, pid_t pid, struct findings *found)
         found->sleeps++;
     } else if (read_descriptors(l, pid, found)) {
         found->can_write = true;
-        memcpy(l->name, process.name, sizeof l->name);
+        if (!is_named)
+            memcpy(l->name, process.name, sizeof l->name);
     }
     return true;
 }
@@ -187,7 +190,7 @@ static bool has_result_changed(struct leftovers *l, uint64_t printed)
 {
     struct fault    why;
     struct filelist files = {.what = "output folder", .is_in_use = true, .fingerprint = checksum_new(), .why = &why};
-    enum err        e = l->pipe ? ERR_OK : filelist_read(&files, l->folder); /* collect.c reports any error */
+    enum err        e = l->folder < 0 ? ERR_OK : filelist_read(&files, l->folder); /* collect.c reports any error */
     char            before[CHECKSUM_BYTES];
 
     if (!e && l->work >= 0)
@@ -233,7 +236,9 @@ enum leftovers_verdict leftovers_check(struct leftovers *l, uint64_t printed)
     wait_until(l, l->start_ms + found.pause_ms + IDLE_MS);
     if (found.is_writing || l->busy_checks >= BUSY_CHECKS || (now_ms >= l->idle_ms && has_result_changed(l, printed)))
         wait_until(l, now_ms + IDLE_MS);
-    return now_ms < l->idle_ms || found.is_busy ? LEFTOVERS_WAIT : LEFTOVERS_IDLE;
+    if (now_ms < l->idle_ms || found.is_busy)
+        return LEFTOVERS_WAIT;
+    return found.has_stdout ? LEFTOVERS_STALLED : LEFTOVERS_IDLE;
 }
 
 bool leftovers_only_sleep(const struct leftovers *l)

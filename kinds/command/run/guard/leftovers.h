@@ -9,7 +9,8 @@
  *     `sleep` of up to a minute extends the first such pause.
  *   - Files to collect count when they change, but not for being open: an idle server keeps its log open.
  *   - More than LEFTOVERS_MAX processes may be a fork bomb: their computing does not count, and they may pause for
- *     only one second beyond such a `sleep`. */
+ *     only one second beyond such a `sleep`.
+ * The job fails if that ends the wait, or if an idle process still has stdout. */
 #ifndef MILLRACE_COMMAND_LEFTOVERS_H
 #define MILLRACE_COMMAND_LEFTOVERS_H
 
@@ -26,15 +27,16 @@
 enum leftovers_verdict {
     LEFTOVERS_NONE, /* no process could add to the result */
     LEFTOVERS_WAIT,
-    LEFTOVERS_IDLE,
+    LEFTOVERS_IDLE,    /* like daemons, they no longer have the program's standard output */
+    LEFTOVERS_STALLED, /* idle, but one still has it, so a reader in a shell would wait */
     LEFTOVERS_TOO_MANY
 };
 
 struct leftovers {
     /* Set by the caller; the rest starts as zeros. */
     pid_t ancestor;       /* the leftovers descend from this process */
-    ino_t pipe;           /* inode of stdout if that is the result; 0: the next two fields apply */
-    int   folder;         /* the folder of the result; borrowed */
+    ino_t pipe;           /* inode of the program's stdout; 0: it is closed, or only a log */
+    int   folder;         /* the folder of the result; borrowed. -1: stdout is the result */
     char  path[PATH_MAX]; /* that folder's path as the processes see it, with a trailing slash */
     int   work;           /* the working directory if its files are collected, else -1; borrowed */
 

@@ -268,7 +268,7 @@ print("done")
 @pytest.mark.parametrize("how", ["group", "sessions"])
 def test_a_fork_bomb_ends_with_its_job(nobody, how):
     fleet = nobody({"c": script(BOMB, more=[how], memory_mib=256)})
-    assert output(fleet, "c").content == b"done\n"
+    failed(fleet, "c", "command-failed", "more than 128 processes", "`wait`")
     eventually(lambda: fleet.runs() == [])
 
 

@@ -108,10 +108,17 @@ def test_a_background_process_that_cannot_add_to_the_result_is_not_waited_for(fl
 
 
 @pytest.mark.not_core
-def test_an_idle_background_process_is_killed_and_named_in_the_output(fleet):
-    job = submit(fleet, "sh", "-c", "tail -f /dev/null & echo done > {out}").json()["id"]
+def test_an_idle_daemon_is_killed_and_named_in_the_output(fleet):
+    job = submit(fleet, "sh", "-c", "tail -f /dev/null > /dev/null & echo done > {out}").json()["id"]
     assert fleet.wait_end(job)["state"] == "completed" and fleet.result(job).text == "done\n"
-    eventually(lambda: "killed 'tail', which was idle" in job_output(fleet, job))
+    eventually(lambda: "killed 'tail', an idle daemon" in job_output(fleet, job))
+
+
+@pytest.mark.not_core
+@pytest.mark.parametrize("target", ["", ">> {out}"], ids=["stdout", "out"])
+def test_a_job_fails_if_an_idle_process_could_still_print(fleet, target):
+    line = f"(sleep 600; echo late {target}) & tail -f /dev/null > /dev/null & echo early {target}"
+    failed(fleet, "command-failed", "'sh' was idle", "`wait`", arguments=["sh", "-c", line])
 
 
 @pytest.mark.not_core(but=["namespaces"])
