@@ -47,7 +47,7 @@ def build():
     """Returns the channel. The package is built again only if its sources have changed."""
     prepare()
     stamp, checksum = CHANNEL / "sources.sha256", _checksum_of_sources()
-    with open(f"{CHANNEL}.lock", "wb") as lock:
+    with open(f"{CHANNEL}-sources.lock", "wb") as lock:  # deploy/conda/build waits for channel.lock
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not stamp.exists() or stamp.read_text() != checksum:
             subprocess.run([Path(REPOSITORY, "deploy/conda/build")], env={**os.environ, **ENVIRONMENT}, check=True)
