@@ -43,9 +43,8 @@ def compare_pythons(token: Token, environments: Entries, warn: Warn) -> None:
     for name, entry in environments.items():
         here, there = python_of(entry), token.pythons.get(name)
         if here and there and here != there:
-            warn(f"the environment {name} has Python {here} here, and {there} on the fleet's machine. Functions and "
-                 "packages that need the fleet's Python go to other workers. Scripts run under either version, so "
-                 "their results may differ within one sweep")
+            warn(f"the environment {name} has Python {here} here, and {there} on the fleet's machine. Functions, "
+                 "packages and sweeps that are tied to the fleet's Python go to other workers")
 
 
 def commands_here(token: Token, warn: Warn) -> Entries:
