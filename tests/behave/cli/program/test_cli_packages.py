@@ -679,6 +679,7 @@ class TestLists:
             for name in files:
                 client_of(url, here).run("submit", "--packages", name, "--", "true", status=REFUSED)
                 assert seen[-1][1].endswith(f"&env={chosen}")
+                (here / "uv.lock").unlink(missing_ok=True)  # a project is refused beside its lock
 
     @pytest.mark.not_core
     def test_pip_reads_the_same_requirements(self, tmp_path):
