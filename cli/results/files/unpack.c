@@ -99,8 +99,9 @@ static void report_unsaved(struct unpack *u, const struct buf *path)
 {
     if (path->len && !u->has_told_unsaved) {
         remark(&u->place.cli->patience,
-               "run %lld resumed from a checkpoint that lacked its change to %.*s, so check the results. Each attempt "
-               "gets removed sent files again, and lacks hidden files and some links: record progress in {state}",
+               "run %lld resumed from a checkpoint that lacked its change to %.*s, so its result is not valid. Each "
+               "attempt gets removed sent files again, and lacks hidden files and some links: record progress in "
+               "{state}, and write scratch files to $TMPDIR",
                (long long)u->place.run, (int)path->len, path->data);
         u->has_told_unsaved = true;
     }
@@ -274,7 +275,7 @@ enum outcome unpack_kept(struct unpack *u, const json_t *job, int64_t number)
 enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title)
 {
     char        *option = unpack_option(u->pattern);
-    enum outcome o = EXIT_OK;
+    enum outcome o = u->has_told_unsaved ? EXIT_JOB : EXIT_OK;
 
     place_report_mixed_array(&u->place);
     if (!u->pattern && u->with_files)

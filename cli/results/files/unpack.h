@@ -42,7 +42,8 @@ enum outcome unpack_job(struct unpack *u, const json_t *job, int64_t number, con
 enum outcome unpack_kept(struct unpack *u, const json_t *job, int64_t number);
 
 /* Reports files that wait in the fleet, could not be written (EXIT_LOCAL), or conflict with local ones, as old files in
- * a new Zarr array do (EXIT_JOB). results: how many jobs gave one. `millrace VERB TITLE` fetches them again. */
+ * a new Zarr array do (EXIT_JOB, also after a run that resumed without a change). results: how many jobs gave one.
+ * `millrace VERB TITLE` fetches them again. */
 enum outcome unpack_conclude(struct unpack *u, int64_t results, const char *verb, const char *title);
 
 /* Returns " --collect PATTERN", quoted for a shell, or "" for NULL. Owned. */

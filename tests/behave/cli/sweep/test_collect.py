@@ -111,10 +111,10 @@ def test_sent_file_collected_into_another_folder__is_replaced_by_the_next_job(cl
     assert tree(here) == {"x": "0", "row": "2", "got/x": "02"} and "x is replaced" in ended.stderr
 
 
-def test_sent_file_removed_before_a_checkpoint__is_there_again_with_one_warning(client, here):
+def test_sent_file_removed_before_a_checkpoint__is_there_again_and_the_sweep_fails(client, here):
     (here / "x").touch()
     script = 'n=$MILLRACE_STATE/n; [ -e $n ] || rm x; printf i >> $n; grep -q iii $n || exit 85; ls -A'
-    ended = sweep(client, "--with x --collect .", script, 1, 2)
+    ended = sweep(client, "--with x --collect .", script, 1, 2, status=JOB)
     assert ended.stdout == "x\nx\n"
     assert ended.stderr.count("resumed from a checkpoint that lacked its change to x,") == 1
 
