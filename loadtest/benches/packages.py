@@ -82,7 +82,8 @@ def _run(rig: Rig, scratch: Path, script: str, *options: str) -> float:
     env = clean_environment() | {"MILLRACE_URL": f"http://127.0.0.1:{rig.port}", "MILLRACE_API_KEY": PROGRAM_KEY,
                                  "XDG_CACHE_HOME": str(scratch)}
     start = time.monotonic()
-    client = subprocess.run([built("millrace"), "run", *options, "--with", "fit.py", "--", "python3", "fit.py"],
+    client = subprocess.run([built("millrace"), "run", *(options or ("--env", "python3")), "--with", "fit.py", "--",
+                             "python3", "fit.py"],
                             cwd=scratch, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if client.returncode:
         raise Failed(f"millrace run ended with {client.returncode}: {client.stderr[-300:]}")
