@@ -13,7 +13,7 @@
 #include "common/member.h"
 #include "common/str.h"
 
-#define ENDS_CHECKED 1000 /* one page, so that a large group costs no more than a small one */
+#define ENDS_PER_PAGE 1000
 
 static void put_job(struct buf *out, const json_t *job)
 {
@@ -115,6 +115,7 @@ void remarks_add_lost(struct remarks *r, const json_t *job)
 {
     const json_t *lost = json_object_get(job, "lost");
 
+    r->has_kept |= json_object_get(job, "files") != NULL;
     report_temporary(r, job);
     report_overcommitted(r, job);
     if (count_of(lost, "count") > count_of(lost, "skipped") && !is_hidden_name(lost, 0))
@@ -128,18 +129,19 @@ enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_
     json_t      *page, *ends;
     enum outcome o;
 
-    if (r->has_lost || r->checked >= ENDS_CHECKED || !count_of(json_object_get(group, "jobs"), "completed") ||
-        !count_of(group, "size") || group_is_python_map(group))
+    r->has_more = false;
+    if (r->has_lost || !count_of(json_object_get(group, "jobs"), "completed") || !count_of(group, "size") ||
+        group_is_python_map(group))
         return EXIT_OK;
-    o = call_get(cli, &page, "/groups/%s/ends?after=%lld&limit=%lld", text_of(group, "id"), (long long)r->position,
-                 (long long)(ENDS_CHECKED - r->checked));
+    o = call_get(cli, &page, "/groups/%s/ends?after=%lld&limit=%d", text_of(group, "id"), (long long)r->position,
+                 ENDS_PER_PAGE);
     ends = json_object_get(page, "ends");
     for (size_t i = 0; i < json_array_size(ends); i++) {
         remarks_add_lost(r, json_array_get(ends, i));
         restarts_add(&r->restarts, json_array_get(ends, i));
     }
     restarts_end(&r->restarts, text_of(group, "id"));
-    r->checked += (int64_t)json_array_size(ends);
+    r->has_more = json_array_size(ends) > 0;
     r->position = count_of(page, "next");
     json_decref(page);
     return o;
@@ -163,7 +165,6 @@ void remarks_add(struct remarks *r, const json_t *job)
     restarts_add(&r->restarts, job);
     remarks_add_lost(r, job);
     report_hint(r, job);
-    r->has_kept |= json_object_get(job, "files") != NULL;
     if (json_object_get(job, "stderr") && strcmp(text_of(job, "id"), text_of(r->example, "id")) != 0 && !r->noisy++)
         r->example = json_deep_copy(job);
 }

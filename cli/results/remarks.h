@@ -23,8 +23,8 @@ struct remarks {
     int64_t                noisy;    /* jobs that wrote to standard error */
     json_t                *example;  /* owned: the first of them */
     char                  *host;     /* owned: where that ran, or NULL */
-    int64_t                checked;  /* ends that remarks_check_group has read */
-    int64_t                position; /* of the last of them */
+    int64_t                position; /* of the last end that remarks_check_group has read */
+    bool                   has_more; /* its last page had ends, so another may follow */
     struct restarts        restarts;
 };
 
@@ -32,7 +32,7 @@ struct remarks {
  * for each cause. */
 void remarks_add_lost(struct remarks *r, const json_t *job);
 
-/* The same for the first jobs of a sweep or array to end. A repeated call reads only new ones. Reports any error. */
+/* The same for the next page of the jobs of a sweep or array that have ended. Reports any error. */
 enum outcome remarks_check_group(struct remarks *r, struct cli *cli, const json_t *group);
 
 /* Like remarks_add_lost, and counts standard error for remarks_end. */

@@ -25,8 +25,9 @@ static enum outcome await_sweep(struct group_watch *w, struct remarks *remarks)
 {
     enum outcome o = remarks_check_group(remarks, w->cli, w->group);
 
-    while (!o && !w->is_over) {
-        o = group_wait_once(w);
+    while (!o && (!w->is_over || remarks->has_more)) {
+        if (!w->is_over)
+            o = group_wait_once(w);
         if (!o)
             o = remarks_check_group(remarks, w->cli, w->group);
     }

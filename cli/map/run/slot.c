@@ -502,8 +502,8 @@ static void on_asked(struct transfer *t)
         doc = json_loadb(t->answer.data, t->answer.len, 0, NULL);
         record_read(doc, &record);
         print_job_warning(doc);
-        if (!slot->run->remarks.noisy) /* else the group's ends may count this job again */
-            remarks_add(&slot->run->remarks, doc);
+        /* The group's ends may count this job's standard error again. */
+        (slot->run->remarks.noisy ? remarks_add_lost : remarks_add)(&slot->run->remarks, doc);
         json_decref(doc);
         if (record.state == RECORD_LIVE && slot->is_inherited && !slot->is_cancelled &&
             slot->run->config->has_new_program)

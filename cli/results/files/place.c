@@ -491,7 +491,8 @@ static void choose_name(struct place *p, const struct arrival *file)
 
     if (displaced.temporary) {
         rename_for_run(p, &displaced, SHARE);
-        unlink(displaced.temporary);
+        if (!p->error || paths_rename_new(AT_FDCWD, displaced.temporary, AT_FDCWD, path))
+            unlink(displaced.temporary);
     }
     if (verdict_renames(v))
         rename_for_run(p, file, is_local_link ? LOCAL_LINK : (unsigned)v);

@@ -120,6 +120,13 @@ def test_sent_file_removed_before_a_checkpoint__is_there_again_and_the_sweep_fai
 
 
 @pytest.mark.not_core
+def test_file_that_a_late_run_has_lost__fails_wait(client, name):
+    sweep(client, f"--detach --name {name}", "[ $1 != 1100 ] || touch ../late", *range(1, 1101))
+    for _ in "while it runs", "afterwards":
+        assert "../late" in client.run("wait", name, status=JOB).stderr
+
+
+@pytest.mark.not_core
 def test_hidden_file__does_not_use_up_the_warning_of_lost_files(client, name):
     sweep(client, f"--name {name}", "touch $1", ".one", ".one", "../two", status=JOB)
     told = client.run("results", name, status=JOB).stderr
