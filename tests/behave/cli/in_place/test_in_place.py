@@ -113,7 +113,7 @@ def test_only_a_run_in_place_may_ask_for_core_files(sh):
 
 
 def test_other_jobs_keep_their_sandbox(sh):
-    sh('millrace run --in-place -- touch a; millrace run -- cat "$PWD/a"', JOB)
+    sh('millrace run --in-place -- touch a; millrace run --go-without -- cat "$PWD/a"', JOB)
 
 
 @pytest.mark.parametrize("headers", [OTHER, {}], ids=["other key", "no key"])
