@@ -88,7 +88,7 @@ void habits_of_sweep(struct lacks *l, const char *const *words, const char *plac
 {
     const char *found = NULL;
 
-    if (habits_has_own_braces(words) || !strcmp(basename(*words), "parallel"))
+    if (!*words || habits_has_own_braces(words) || !strcmp(basename(*words), "parallel"))
         return;
     if (is_among(":::", words)) {
         lacks_add(l, MENDED_BY_USER,

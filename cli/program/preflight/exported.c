@@ -16,7 +16,7 @@
     "HOME TMPDIR PATH TZ LANG LC_* VIRTUAL_ENV MILLRACE_* OMP_NUM_THREADS OPENBLAS_NUM_THREADS MKL_NUM_THREADS "       \
     "JOBLIB_MULTIPROCESSING GIT_CONFIG_NOSYSTEM JAVA_TOOL_OPTIONS TMPPREFIX "                                          \
     "PWD OLDPWD SHLVL _ SHELL HOSTNAME PS1 TERM COLUMNS LINES DISPLAY"
-#define HEAD_BYTES (1 << 20) /* of a binary, which names its libraries near its start */
+#define HEAD_BYTES (1UL << 20) /* of a binary, which names its libraries near its start */
 
 /* Variables that a tool reads, although no script names them. */
 static const struct tool_variable {
