@@ -156,9 +156,9 @@ with Executor("{steady.url}") as fleet:
     lines = eventually(lambda: re.search(r"for this shell: (export .*)", steady.output()))[1] + """
 millrace run --with fit.py -- python3 fit.py {in} {out} < one.csv > fitted.csv
 millrace map --with . photos/ out/ -- python3 process.py {in} {out}
-python3 sum.py
+/usr/bin/python3 sum.py
 cat fitted.csv out/a.txt"""
-    env = {"PATH": "/usr/bin:/bin", "XDG_CONFIG_HOME": f"{steady.data}.config"}
+    env = {"PATH": os.environ["PATH"], "XDG_CONFIG_HOME": f"{steady.data}.config"}  # the PATH that `up` had
     printed = subprocess.check_output(["sh", "-ec", lines], cwd=tmp_path, env=env, text=True)
     assert printed.endswith("49995000\nONE\nA\n")
 
