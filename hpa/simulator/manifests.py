@@ -178,7 +178,7 @@ def _bundles():
                    jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
                    singles=_defined("api/queue/bundler.c", "SINGLES_MIN"),
                    tiny=_defined("api/queue/bundler.c", "TINY_US") / 1e6,
-                   read_for=_number("common/store/lua/fleet/beat.lua", "'readers:' .*'PX',") / 1000,
+                   read_for=_number("common/store/lua/lib/lib.lua", "BEAT_MS, LEADER_MS =") / 1000,
                    look=_defined("api/repair/requeue.c", "POLL_MS") / 1000)
 
 
