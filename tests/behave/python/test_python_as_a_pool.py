@@ -249,6 +249,25 @@ assert fleet.spawn(lambda: (os.environ["MODE"], pathlib.Path("a").touch())).resu
 """)
 
     @pytest.mark.not_core
+    def test_the_fleet_learns_nothing_of_a_secret_value_and_an_equal_default_is_no_difference(self, run):
+        run("""
+import os, pickle, millrace
+from millrace._executor import spawning
+os.environ.update(MODE="development", PASSWORD=os.urandom(4).hex(), STAGE_OF_SITE="development")
+heads, pack = [], spawning.input_body
+spawning.input_body = lambda head, calls: heads.append(pickle.loads(head)) or pack(head, calls)
+fleet = millrace.Executor()
+assert fleet.spawn(lambda: os.environ.get("MODE", "development")).result() == "development"
+try:
+    raise SystemExit(fleet.spawn(lambda: os.environ.get("PASSWORD", "read")).result())
+except millrace.DiffersFromLocal as error:
+    assert "PASSWORD" in str(error)
+for ((_, marks),) in (head["states"] for head in heads):
+    assert marks["PASSWORD"] is marks["STAGE_OF_SITE"] is None
+assert len(heads) == 2
+""")
+
+    @pytest.mark.not_core
     def test_temporary_files_a_librarys_settings_and_saved_results_refuse_nothing(self, run):
         run("""
 import os, pathlib, pdb, tempfile, millrace

@@ -35,14 +35,21 @@ def set_zone(monkeypatch):
 
 @pytest.mark.parametrize("zone", ["UTC0", "NPT-5:45", "CET-1CEST,M3.5.0,M10.5.0/3", "EST5EDT,M3.2.0,M11.1.0",
                                   "<+1030>-10:30<+11>-11,M10.1.0,M4.1.0"])
-def test_a_worker_that_lacks_a_zone_gets_its_present_rule(set_zone, monkeypatch, zone):
+def test_a_zone_without_a_name_is_sent_as_its_present_rule(set_zone, monkeypatch, tmp_path, zone):
     def offsets():
         return [time.localtime(when).tm_gmtoff for when in range(1_700_000_000, 1_740_000_000, 1800)]
     set_zone(zone)
-    expected, (_, rule) = offsets(), regional.of_this_process(())
-    monkeypatch.delenv("TZ")
-    regional.Applier().apply(((("TZ", "Nowhere/Town"),), rule))
+    expected = offsets()
+    monkeypatch.delenv("TZ")  # the process keeps the zone until tzset()
+    monkeypatch.setattr(regional, "LOCAL_ZONE", str(tmp_path / "missing"))
+    set_zone(dict(regional.of_this_process(()))["TZ"])
     assert offsets() == expected
+
+
+def test_a_worker_that_lacks_the_zone_runs_no_call(monkeypatch):
+    monkeypatch.delenv("TZ", raising=False)
+    with pytest.raises(SystemExit, match="Nowhere/Town; install tzdata"):
+        regional.Applier().apply((("TZ", "Nowhere/Town"),))
 
 
 def test_the_zone_of_the_machine_is_sent_if_tz_is_unset(monkeypatch, tmp_path):
@@ -54,7 +61,7 @@ def test_the_zone_of_the_machine_is_sent_if_tz_is_unset(monkeypatch, tmp_path):
     monkeypatch.setattr(regional, "ZONES", tmp_path / "zoneinfo")
     for name in "link", "copy":
         monkeypatch.setattr(regional, "LOCAL_ZONE", str(tmp_path / name))
-        assert ("TZ", "Asia/Tokyo") in regional.of_this_process(())[0]
+        assert ("TZ", "Asia/Tokyo") in regional.of_this_process(())
 
 
 READS = ["RATE * x", "x.RATE", "x(RATE, add)", "from model import RATE", "RATE.add(x)",

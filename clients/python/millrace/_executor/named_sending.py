@@ -22,9 +22,9 @@ from typing import Any, NamedTuple
 from .._http.body import Body
 from .._http.patience import cleanup
 from .._pickles.portable import Copies
-from .._pickles.records import Arguments, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
-from .._pickles.state import shortened
-from .._program.sources import Sent, StoredVersion, Version, account
+from .._pickles.records import LARGE_BYTES, Arguments, Limits, Pickled, Piece, Report, Series, Setup, Snapshot, State
+from .._pickles.state import mark_of, shortened
+from .._program.sources import Archive, Sent, StoredVersion, Version, account
 from .._worker.raised import one_line
 from ..client import Client
 from ..durations import Duration
@@ -152,7 +152,7 @@ class Sender:
         parameters["process"] = None if options.is_fresh else setup.submit
         if options.is_fresh:
             parameters["collect"] = 0  # calls return their files themselves, so nobody would read the blob
-        packs = Packs(self, jobs, setup, group.id)
+        packs = Packs(self, jobs, setup, version.packed(), group.id)
         lines: list[dict[str, Any]] = []
         for count, (job, files) in enumerate(packs.upload(parameters["data"]), 1):
             label = job.calls[0].label if len(job.calls) == 1 else f"{len(job.calls)} calls: {job.calls[0].label}, ..."
@@ -180,8 +180,8 @@ class Sender:
 class Packs:
     """Uploads the inputs of jobs. Unlike the executor's other blobs, they are not deleted at its shutdown."""
 
-    def __init__(self, sender: Sender, jobs: Sequence[PlannedJob], setup: Setup, group: str) -> None:
-        self._sender, self._jobs, self._setup, self._group = sender, jobs, setup, group
+    def __init__(self, sender: Sender, jobs: Sequence[PlannedJob], setup: Setup, archive: Archive, group: str) -> None:
+        self._sender, self._jobs, self._setup, self._archive, self._group = sender, jobs, setup, archive, group
         arguments = Counter(piece for job in jobs for _, _, _, own in job.calls if own.pickled.buffers or own.futures
                             for piece in _pieces([own.pickled], own.futures))
         uses = Counter(piece for job in jobs if arguments for piece in job.pieces() if piece in arguments)
@@ -232,7 +232,7 @@ class Packs:
             key = self._key(snapshot.definitions.objects)
             entries.append((number, key, (definitions, call, [arguments, *values], argv), table))
         runs = [(self._group, call.number + 1) for call in calls if self._setup.is_collecting]
-        return input_body(pack_head(snapshots, self._setup, runs=runs), entries)
+        return input_body(pack_head(snapshots, self._setup, self._archive, runs=runs), entries)
 
     def _key(self, definitions: Sequence[Any]) -> str:
         if not (key := self._keys.get(ids := tuple(map(id, definitions)))):
@@ -250,13 +250,30 @@ def setup_of(delivery: Delivery, version: Version, parameters: dict[str, Any], s
                  options.discards_files, not options.is_strict, version.packed_at)
 
 
-def pack_head(snapshots: Sequence[Snapshot], setup: Setup, **fields: Any) -> bytes:
+def pack_head(snapshots: Sequence[Snapshot], setup: Setup, archive: Archive, **fields: Any) -> bytes:
     """Returns the first pickle of a pack. fields: more members of it."""
-    states = [(dict(shortened(state.variables.items())), state.environment)
-              for state in {id(one.state): one.state for one in snapshots}.values()]
+    states = [(dict(shortened(one.state.variables.items())), _public_marks(one, archive))
+              for one in {id(one.state): one for one in snapshots}.values()]
     return input_head(snapshots, Limits(math.inf, 0, setup.calls_per_process), setup=setup[:3],
                       origin=dict(zip(Setup._fields[3:], setup[3:])), states=states,
                       discards=setup.discards_files, **fields)
+
+
+def _public_marks(snapshot: Snapshot, archive: Archive) -> dict[str, int | None]:
+    """A mark lets others test guesses at a password. So the fleet gets one only if it has the variable's name and value
+    anyway, as with a default in the code. Of other variables it gets the name."""
+    code = b"".join(piece.data for piece in snapshot.definitions.pickled.parts if len(piece.data) < LARGE_BYTES)
+    regional = dict(snapshot.state.regional)
+
+    def is_sent(text: bytes) -> bool:
+        return archive.has_text(text) or text in code
+
+    def is_public(name: str, mark: int) -> bool:
+        return (is_sent(os.fsencode(name)) and mark_of(value := os.environ.get(name, "")) == mark
+                and is_sent(os.fsencode(value)))
+
+    return {name: mark if name in regional or is_public(name, mark) else None
+            for name, mark in snapshot.state.environment.items()}
 
 
 def _with_files(pack: str, jobs: list[PlannedJob], blobs: set[str]) -> Iterator[tuple[PlannedJob, list[str]]]:

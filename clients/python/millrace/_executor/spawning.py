@@ -115,7 +115,8 @@ class Spawner:
         packer = Packer(lambda _: None, lambda future, _: self._delivery.value_of(future, has_room=False))
         ((definitions, call, values, argv),) = packer.calls([snapshot])
         setup = setup_of(self._delivery, version, parameters, parameters["process"])
-        head = pack_head([snapshot], setup._replace(calls_per_process=self._calls_per_process()), is_spawned=True)
+        head = pack_head([snapshot], setup._replace(calls_per_process=self._calls_per_process()), version.packed(),
+                         is_spawned=True)
         return input_body(head, [(0, "", (definitions, call, [NO_ARGUMENTS, *values], argv), ("", {}))])
 
 

@@ -78,7 +78,7 @@ class State(NamedTuple):
     variables: dict[Place, int]  # fingerprints of the variables that the call may read
     environment: dict[str, int]  # mark_of() each value in os.environ, without those of Executor(variables=)
     argv: tuple[str, ...] | None  # sent only if the call may read it: it may hold secrets
-    regional: Regional = (), ""
+    regional: Regional = ()
 
 
 class Snapshot(NamedTuple):

@@ -19,7 +19,7 @@ from typing import Any
 
 from .state import is_library
 
-Regional = tuple[tuple[tuple[str, str], ...], str]  # the variables, and the zone as a rule for a worker without tzdata
+Regional = tuple[tuple[str, str], ...]  # the variables
 
 ZONES, LOCAL_ZONE = "/usr/share/zoneinfo", "/etc/localtime"
 DAY = 86_400
@@ -35,10 +35,10 @@ def of_this_process(chosen: Collection[str]) -> Regional:
         variables = {}
     elif variables.get("LC_CTYPE") == "UTF-8":  # only macOS has this locale
         variables["LC_CTYPE"] = PLAIN_LOCALE
-    rule = _rule(os.environ.get("TZ"), time.tzname)
     given = os.environ.get("TZ", LOCAL_ZONE)
-    variables["TZ"] = (_name_of(path) if (path := given.removeprefix(":")).startswith("/") else given) or rule
-    return tuple(sorted(variables.items())), rule
+    name = _name_of(path) if (path := given.removeprefix(":")).startswith("/") else given
+    variables["TZ"] = name or _rule(given, time.tzname)
+    return tuple(sorted(variables.items()))
 
 
 def _is_of_locale(name: str) -> bool:
@@ -64,7 +64,7 @@ def _name_of(path: str) -> str | None:
 
 @functools.lru_cache(1)
 def _rule(*_key: object) -> str:
-    """Describes the zone's offsets in the next twelve months, in the POSIX format of TZ."""
+    """Describes a zone without a name, as on Windows, by its offsets in the next twelve months, in TZ's format."""
     def offset(when: int) -> int:
         return time.localtime(when).tm_gmtoff
 
@@ -98,7 +98,7 @@ class Applier:
 
     def __init__(self) -> None:
         self._fixed = set(os.environ) - {"LANG"}  # every job has that
-        self._applied: Regional = (), ""
+        self._applied: Regional = ()
         self._lacking: list[str] = []
         self._setlocale = locale.setlocale
 
@@ -106,13 +106,14 @@ class Applier:
         """Returns the variables that did not get the wanted value."""
         if wanted == self._applied:  # an initializer may have changed them since
             return {}
-        for name in dict(self._applied[0]).keys() - self._fixed:
+        for name in dict(self._applied).keys() - self._fixed:
             os.environ.pop(name, None)
-        variables = {name: value for name, value in wanted[0] if name not in self._fixed}
+        variables = {name: value for name, value in wanted if name not in self._fixed}
         zone = variables.get("TZ", "UTC").removeprefix(":")
         is_rule = "/" not in zone.partition(",")[0] and any(map(str.isdigit, zone))
         if zone != "UTC" and not is_rule and not access(f"{ZONES}/{zone}", os.R_OK):  # libc would take it for UTC
-            variables["TZ"] = wanted[1]
+            sys.exit(f"the worker lacks the time zone {zone}; install tzdata there, or choose another, as with "
+                     "Executor(variables={'TZ': 'UTC'})")
         plain = {name: PLAIN_LOCALE for name, value in variables.items()
                  if _is_of_locale(name) and not self._has_locale(value)}
         self._applied, self._lacking = wanted, sorted({variables[name] for name in plain})

@@ -131,7 +131,7 @@ class Snapshots:
         self.pieces = Pieces()
         self._large: dict[bytes, Large] = {}  # by the checksum of their outline
         self._repeat_seconds = 0.0
-        self._environ: tuple[Any, dict[str, int], regional.Regional] = None, {}, ((), "")  # see _environment()
+        self._environ: tuple[Any, dict[str, int], regional.Regional] = None, {}, ()  # see _environment()
         self._mentioned: dict[tuple[int, ...], tuple[Mentions, Any]] = {}  # the value keeps the key's objects alive
         self._last_state: State | None = None  # a job packs and checks a state once if its calls share the object
 

@@ -24,8 +24,8 @@ class EnvironWatcher:
     """Observes this process from now on."""
 
     def __init__(self) -> None:
-        self._initial = {name: value for name, value in os.environ.items()
-                         if name not in OF_THE_JOB and not name.startswith("MILLRACE_")}
+        self.initial = {name: value for name, value in os.environ.items()
+                        if name not in OF_THE_JOB and not name.startswith("MILLRACE_")}
         self._listed: set[str] = set()  # the next look-up of these is part of a copy, as for a child process
         self._new: dict[str, str | None] = {}
         self._kept: dict[str, int | None] = {}
@@ -40,19 +40,19 @@ class EnvironWatcher:
                 raise
             if name in self._listed:
                 self._listed.discard(name)
-            elif self._initial.get(name) == value:  # else the program has set it
+            elif self.initial.get(name) == value:  # else the program has set it
                 self._note(name, value, sys._getframe(1))
             return value
 
         def listing(environment: Any) -> Iterator[Any]:
-            self._listed = set(self._initial)
+            self._listed = set(self.initial)
             return iterate(environment)
         setattr(kind, "__getitem__", recording)
         setattr(kind, "__iter__", listing)
 
     def watch(self, variables: dict[str, str]) -> None:
         """These values were not set by the program either."""
-        self._initial |= variables
+        self.initial |= variables
 
     def keep(self) -> None:
         """What was read so far counts for all later jobs."""

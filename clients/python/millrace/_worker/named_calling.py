@@ -5,7 +5,7 @@ result has all that another program needs. named_sending.py and named_results.py
 The input is a *pack*, a blob that several jobs share. A job gets it as the file `calls-START-STOP`, which names its
 slice. The first pickle is as in calling.py, with
         setup    the first three fields of records.Setup; origin: the others, by name
-        states   [(variables, environment), ..] of the calls' records.State
+        states   [(variables, environment), ..] of the calls' records.State; the mark of a secret value is None
 The second is a list of
         (the call's number in the map, the key of its definitions, a call as in calling.py, the table of its arguments)
 Before the call's values come its arguments (arguments.py): (parts, buffers, values). portable.py has keys and tables.
@@ -27,7 +27,7 @@ import io
 import pickle
 import re
 import sys
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
 from .. import rebuild
@@ -67,7 +67,7 @@ class NamedRunner(Runner):
         is_last = has_run_out or calls_max is not None and self._calls + len(outcomes) > calls_max
         observed = self._observe(outcomes, is_late=False)
         observed["variables"] = shortened(observed["variables"])
-        about = _about_sender(head, observed, outcomes)
+        about = _about_sender(head, observed, outcomes, self._environ.initial)
         answer = self._end_job(outcomes, start, is_last,
                                observed | {"setup": head["setup"], "is_doubtful": any(about.values())})
         answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, about))
@@ -80,10 +80,13 @@ def _kept(read: Callable[[Any], bytes], parts: list[Any], buffers: list[Any], va
             [_kept(read, *value) for value in values])
 
 
-def _about_sender(head: dict[str, Any], observed: dict[str, Any], outcomes: list[Outcome]) -> dict[str, Any]:
+def _about_sender(head: dict[str, Any], observed: dict[str, Any], outcomes: list[Outcome],
+                  given: Collection[str]) -> dict[str, Any]:
+    """given: the job's environment variables. If the sender's value is secret, the one that the job was given counts."""
     use, read = observed["files"], observed["missing"]
     states = [(dict(variables.items() - observed["variables"]),
-               frozenset(name for name, mark in read.items() if environment.get(name, mark) != mark))
+               frozenset(name for name in read.keys() & environment.keys()
+                         if (name not in given if environment[name] is None else environment[name] != read[name])))
               for variables, environment in head["states"]]
     states = list(filter(any, states))
     is_needed = (states or use.created or use.changed or use.missing or use.patterns or observed["missed_before"]
