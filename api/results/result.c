@@ -510,7 +510,7 @@ static void answer_files(struct request *r, const struct store_reply *reply)
 
     if (record->state != JOB_COMPLETED) {
         answer_not_completed(r, record);
-    } else if (record->removed_ms) {
+    } else if (record->removed_ms && !*record->files_blob) {
         request_fail(r, ERR_RESULT_GONE, "the job's result was removed, and any files with it");
     } else if (!*record->files_blob) {
         request_fail(r, ERR_NO_RESULT,

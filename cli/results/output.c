@@ -412,7 +412,7 @@ enum outcome output_write(struct output *out, int64_t number, const json_t *line
     bool            has_result = !output_problem(line), is_cell = out->options.is_csv && !out->options.folder;
     bool            is_unpacked_line = out->cli->is_json && has_result && unpack_is_archive(line);
     struct delivery d = {.downloaded = downloaded, .kept = is_cell || is_unpacked_line ? &out->result : NULL};
-    enum outcome    o = has_result ? unpack_kept(&out->unpack, line, number) : EXIT_OK;
+    enum outcome    o = unpack_kept(&out->unpack, line, number);
 
     if (o)
         return o;

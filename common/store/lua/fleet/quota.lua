@@ -78,10 +78,10 @@ end
 -- A completed job keeps its result, unless that is an object, and its files; a failed one may keep its input.
 local function count_end(id, state)
     local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written', 'kept-until',
-                   'files-bytes')
-    local has_result = state == 'completed' and (r[7] or not r[5]) and (not r[1] or r[4])
+                   'files-bytes', 'spare')
+    local has_result = state == 'completed' and (r[7] or not r[5] and (not r[1] or r[4]))
     if r[7] then
-        r[2] = string.format('%d', r[7] + (r[5] and 0 or r[2]))
+        r[2] = string.format('%d', r[7] + ((r[5] or r[8] and not r[4]) and 0 or r[2]))
     end
     local regular = r[6] and needs().regular_till(id) or math.huge
     if regular > now and (has_result or state == 'failed' and r[3] == '1') then

@@ -8,8 +8,8 @@ if call('HEXISTS', 'set:' .. group, 'created') == 0 then
     return 'gone'
 end
 for i = 5, #ARGV do
-    local r = call('HMGET', 'job:' .. ARGV[i], 'state', 'group', 'sender', 'fetched', 'spare', 'written')
-    if r[1] == 'completed' and r[2] == group and (sender == '' or r[3] == sender) and not r[4] and not r[6] then
+    local r = call('HMGET', 'job:' .. ARGV[i], 'state', 'group', 'sender', 'fetched', 'spare', 'written', 'files')
+    if r[1] == 'completed' and r[2] == group and (sender == '' or r[3] == sender) and (r[7] or not r[4]) and not r[6] then
         if not fetched_max then
             fetched().discard(ARGV[i])
         elseif not r[5] then

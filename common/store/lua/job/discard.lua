@@ -7,7 +7,7 @@
 -- as its record.
 local id, fetched_max = ARGV[2], tonumber(ARGV[3] or nil)
 local key = 'job:' .. id
-local r = call('HMGET', key, 'state', 'parent', 'fetched', 'spare', 'written')
+local r = call('HMGET', key, 'state', 'parent', 'fetched', 'spare', 'written', 'files')
 if not r[1] or r[1] == 'unconfirmed' then
     return 'gone'
 end
@@ -16,7 +16,7 @@ if r[1] ~= 'completed' or r[2] then
 end
 if r[5] then -- the result is an object in the client's bucket
     return {'ok', call('HGETALL', key)}
-elseif not r[3] and not fetched_max then
+elseif (r[6] or not r[3]) and not fetched_max then
     fetched().discard(id)
 elseif not r[3] and not r[4] then
     fetched().mark(id, fetched_max)

@@ -5,6 +5,9 @@
 --   completed --mark--> fetched: readable, but in no quota --discard--> removed: only the record is left
 --       \------------------------------discard--------------------------^
 --
+-- The files that are kept beside a result are not fetched with it. So they and the record outlast a result that was
+-- only marked, and stay in the quota.
+--
 -- Marking only adds a field, so release 0.2.0 serves a fetched result like any other. That release does not know the
 -- keys below: a result that it removes stays listed until it is dropped here.
 --
@@ -67,10 +70,10 @@ fetched = function()
 
     -- ---- one result ----
 
-    function t.blobs_of(id)
+    function t.blobs_of(id, spares_files)
         local r = call('HMGET', 'job:' .. id, 'blob', 'ties', 'files')
         local names = {r[1] or nil}
-        names[#names + 1] = r[3] or nil
+        names[#names + 1] = not spares_files and r[3] or nil
         for i, fence in ipairs(r[2] and rare().tile_fences(id) or {}) do
             names[#names + 1] = id .. '-' .. (i - 1) .. '-' .. fence
         end
@@ -96,12 +99,18 @@ fetched = function()
 
     -- Removes the result of a completed job; its blobs may be deleted from `at` on. A result that pull.lua has yet to
     -- return stays for that. If a job or schedule needs the result, only clients lose it, until t.release.
-    function t.discard(id, at)
+    function t.discard(id, at, spares_files)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes', 'kept-until')
+        local r = call('HMGET', key, 'kind', 'finished', 'sender', 'blob', 'total', 'spare', 'bytes', 'kept-until',
+                       'files')
         t.unmark(id)
         call('HSETNX', key, 'fetched', now)
-        if r[8] then
+        if r[9] and not spares_files then
+            spend({r[9]}, at or now + SUBMIT_MS)
+            call('HDEL', key, 'files', 'files-bytes')
+            r[9] = nil
+        end
+        if r[8] and not r[9] then
             needs().end_extension(id)
         end
         if not r[5] and needs().result_till(id) > 0 then -- a result in tiles cannot be an input
@@ -112,13 +121,15 @@ fetched = function()
             end
             return needs().keep_job(id)
         end
-        spend(t.blobs_of(id), at or now + SUBMIT_MS)
-        call('HDEL', key, 'blob', 'layout', 'files', 'files-bytes')
+        spend(t.blobs_of(id, true), at or now + SUBMIT_MS)
+        call('HDEL', key, 'blob', 'layout')
         if not call('ZSCORE', 'done:' .. r[1], id) then
             call('HDEL', key, 'out')
             call('DEL', 'out:' .. id)
         end
-        call('ZADD', 'fetched', r[2] or now, id)
+        if not r[9] then
+            call('ZADD', 'fetched', r[2] or now, id)
+        end
         if r[3] then
             call('ZADD', 'quota:kept:' .. r[3], 'XX', 0, id)
         end
@@ -131,7 +142,7 @@ fetched = function()
             call('HDEL', 'job:' .. id, 'withheld')
             needs().set(id, blob, nil)
             spend({blob ~= '' and blob or nil}, now + SUBMIT_MS)
-            t.discard(id)
+            t.discard(id, nil, true)
         end
     end
 
@@ -141,7 +152,7 @@ fetched = function()
         local bytes, names = entry_of(id)
         local r = call('HMGET', 'job:' .. id, 'spare', 'fetched')
         if r[1] and not r[2] then
-            t.discard(id, at)
+            t.discard(id, at, true)
             if cause then
                 call('HSET', 'job:' .. id, 'evicted', evicted().CAUSES[cause])
                 evicted().note({id}, evicted().FETCHED, cause)
@@ -181,28 +192,32 @@ fetched = function()
     end
 
     -- Marks a completed job's result as fetched. A result larger than `max` is removed at once, and displaces no other.
-    -- A job with kept files is not marked, because the client may not have those.
+    -- A result in Redis is small, so it stays as long as the files beside it.
     function t.mark(id, max)
         local key = 'job:' .. id
-        local r = call('HMGET', key, 'bytes', 'sender', 'expires', 'kept-until', 'files')
-        if r[5] then
+        local r = call('HMGET', key, 'bytes', 'sender', 'expires', 'kept-until', 'files', 'blob')
+        if r[5] and not r[6] then
             return
         end
         call('HSET', key, 'spare', now)
-        if r[4] then
+        if r[5] then
+            r[3] = nil
+        elseif r[4] then
             needs().end_extension(id)
             r[3] = call('HGET', key, 'expires')
         end
         if max == 0 or tonumber(r[1]) > max then
-            return t.discard(id)
+            return t.discard(id, nil, true)
         end
-        local names = t.blobs_of(id)
+        local names = t.blobs_of(id, true)
         local place = names[1] and 'disk' or 'redis'
         t.unmark(id) -- an earlier record may have had this id
         call('ZADD', INDEX[place], r[3] or now + call('PTTL', key), id)
         call('HSET', ENTRIES, id, r[1] .. ' ' .. table.concat(names, ' '))
         call('HINCRBY', SUMS, place, r[1])
-        if r[2] then
+        if r[2] and r[5] then
+            call('ZADD', 'quota:kept:' .. r[2], 'XX', 0, id)
+        elseif r[2] then
             leave_quota(id, r[2])
         end
         t.trim(max)

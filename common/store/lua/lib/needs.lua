@@ -121,10 +121,10 @@ needs = function()
 
     local function read_job(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'withheld', 'group', 'input', 'kind', 'finished', 'kept-until',
-                       'raised', 'spare', 'fetched', 'replaced-by')
+                       'raised', 'spare', 'fetched', 'replaced-by', 'files')
         return {state = r[1], withheld = r[2], group = r[3], has_input = r[4] == '1', kind = r[5], finished = r[6],
                 kept_until = r[7], may_rerun = r[8] or r[1] == 'cancelled',
-                is_wanted = not r[9] and not r[10] and (r[1] == 'completed' or not r[11])}
+                is_wanted = (r[12] or not r[9] and not r[10]) and (r[1] == 'completed' or not r[11])}
     end
 
     -- Sets the expiry of an ended job to what is needed now, which may be earlier than before.

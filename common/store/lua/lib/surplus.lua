@@ -44,8 +44,9 @@ surplus = function()
 
     local function sizes_of(id)
         local r = call('HMGET', 'job:' .. id, 'state', 'bytes', 'blob', 'written', 'sender', 'blobs', 'raised',
-                       'files-bytes')
-        local result, input = r[1] == 'completed' and not r[4] and tonumber(r[2]) or 0, call('STRLEN', 'in:' .. id)
+                       'files-bytes', 'spare')
+        local result = r[1] == 'completed' and not r[4] and not r[9] and tonumber(r[2]) or 0
+        local input = call('STRLEN', 'in:' .. id)
         local uploads = r[6] and (r[1] ~= 'completed' or r[7]) and 0 or nil
         local sizes = {all = 0, disk = r[3] and result or uploads, uploads = uploads, inputs = input > 0 and input or nil}
         if r[8] then
@@ -83,7 +84,7 @@ surplus = function()
 
     -- Unlists a job or group. Returns its place in the order of eviction if it is surplus; a group follows its members.
     local function take(id)
-        local sizes, job = unlist(id), call('HMGET', 'job:' .. id, 'kept-until', 'sender', 'spare')
+        local sizes, job = unlist(id), call('HMGET', 'job:' .. id, 'kept-until', 'sender', 'spare', 'files')
         local till = job[1] or call('HGET', 'set:' .. id, 'kept-until')
         local regular = till and needs().regular_till(id)
         call('ZREM', DUE, id)
@@ -92,7 +93,7 @@ surplus = function()
         elseif till then
             call('ZADD', DUE, regular < math.huge and regular or now + RECHECK_MS, id)
         end
-        if job[2] and not job[3] and sizes['key:' .. job[2]] then
+        if job[2] and (job[4] or not job[3]) and sizes['key:' .. job[2]] then
             fetched().rejoin_quota(id, job[2], sizes['key:' .. job[2]])
         end
     end
@@ -136,6 +137,7 @@ surplus = function()
     local function delete_job(id, cause, freed)
         local r = call('HMGET', 'job:' .. id, 'blob', 'own', 'blobs', 'sender', 'group', 'state', 'raised', 'files')
         local has_inputs = r[6] ~= 'completed' or r[7]
+        fetched().unmark(id)
         evicted().note({id}, evicted().UNFETCHED, cause)
         evicted().delete({id})
         evicted().count_in(r[5])

@@ -11,7 +11,8 @@ for i = 3, #ARGV do
     local name = ARGV[i]
     local key = #name > 36 and 'job:' .. string.sub(name, 1, 36) -- the job whose result the blob is
     if is_young or call('EXISTS', 'blob:' .. name) == 1 or ARGV[2] ~= '0' and call('EXISTS', 'blob:rerun-' .. name) == 1 or
-        key and call('EXISTS', key) == 1 and call('HEXISTS', key, 'fetched') == 0 then
+        key and call('EXISTS', key) == 1 and
+        (call('HEXISTS', key, 'fetched') == 0 or call('HGET', key, 'files') == name) then
         answer[#answer + 1] = name
     end
 end
