@@ -31,7 +31,7 @@ set(CPACK_DEBIAN_COMPRESSION_TYPE xz)
 # client runs functions with cloudpickle, and `millrace up` makes certificates with openssl.
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "systemd, python3 (>= 3.11), python3-cloudpickle, openssl")
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS python3-numpy)
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "locales-all, python3-numpy, tzdata")
 # Only suggested, because one host of a fleet runs the servers for all. Debian starts them when they are installed,
 # and an upgrade installs new recommendations.
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS "rabbitmq-server, redis-server (>= 5:7)")

@@ -25,7 +25,7 @@ commands_file: ""
 sent_programs: false
 environments_file: "{{ repository }}/deploy/python/environments.json"
 # Debian's packages that these environments need on the workers.
-environment_packages: [python3, python3-cloudpickle, python3-numpy]
+environment_packages: [locales-all, python3, python3-cloudpickle, python3-numpy, tzdata]
 # false: workers reach large inputs and results through the gateway. true: one directory is mounted as
 # /var/lib/millrace/blobs on all gateways and workers; the playbook does not mount it. List it in /etc/fstab, so that
 # the units wait for it; for NFS with the options hard,lookupcache=positive.
