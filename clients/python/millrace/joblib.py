@@ -56,6 +56,11 @@ class Batches:
         if self._series:  # else joblib 1.2 would dispatch another batch for each cancelled one
             on_done(future)
 
+    def check_files(self) -> None:
+        """Raises for a mixed Zarr array, unless the call was aborted."""
+        if self._series and not self._unfinished and (collector := self.executor._delivery.collector):
+            collector.end_reading(self._series)
+
     def end(self) -> list[Future[Any]]:
         """Stops the callbacks and frees the snapshots. Returns the unfinished batches."""
         series, self._series = self._series, None
@@ -116,9 +121,13 @@ class FleetBackend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc
         self._batches = Batches(self._executor(self._max_workers))
 
     def stop_call(self) -> None:
-        self.abort_everything()  # joblib 1.2 does not abort if it is interrupted while it dispatches
-        if self._batches and self._batches.executor in self._executors.values():
-            self._batches.executor.forget_arrays()
+        try:
+            if self._batches:
+                self._batches.check_files()
+        finally:
+            self.abort_everything()  # joblib 1.2 does not abort if it is interrupted while it dispatches
+            if self._batches and self._batches.executor in self._executors.values():
+                self._batches.executor.forget_arrays()
 
     def terminate(self) -> None:
         self.reset_batch_stats()

@@ -110,7 +110,7 @@ def test_rules_of_both_clients(name, here, told, monkeypatch):
 
 
 @pytest.mark.not_core(but=["Pool"])
-@pytest.mark.parametrize("way", ["Pool", "named"])
+@pytest.mark.parametrize("way", ["Pool", "named", "joblib"])
 def test_an_old_chunk_in_a_new_zarr_array_raises(way):
     os.system(collecting.ARRAY + "touch c/1")
     with pytest.raises(FileExistsError, match=collecting.MIXED):
@@ -119,8 +119,12 @@ def test_an_old_chunk_in_a_new_zarr_array_raises(way):
 
 @pytest.mark.not_core
 def test_an_old_chunk_is_reported_if_no_call_is_left_to_raise(told):
+    def lines():
+        yield collecting.ARRAY + "touch c/0"
+        executor.submit(int).result()
     os.system(collecting.ARRAY + "touch c/1")
-    run_all("joblib", os.system, [collecting.ARRAY + "touch c/0"])
+    with millrace.Executor(collect=".", max_workers=1) as executor:
+        assert not any(executor.map(os.system, lines()))
     assert told().count(collecting.MIXED) == 1
 
 

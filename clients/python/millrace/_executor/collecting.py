@@ -146,7 +146,7 @@ class Collector:
         self._check_arrays()
 
     def end_reading(self, reader: object) -> None:
-        """For a reader of a named map that has had all results. Raises FileExistsError."""
+        """For a reader of a named map, or a call of joblib, that has had all results. Raises FileExistsError."""
         self._feeders.discard(reader)
         if array := self._find_mixed():
             raise FileExistsError(MIXED_ARRAY.format(array))
