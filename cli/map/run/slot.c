@@ -502,8 +502,10 @@ static void on_asked(struct transfer *t)
         doc = json_loadb(t->answer.data, t->answer.len, 0, NULL);
         record_read(doc, &record);
         print_job_warning(doc);
-        /* The group's ends may count this job's standard error again. */
-        (slot->run->remarks.noisy ? remarks_add_lost : remarks_add)(&slot->run->remarks, doc);
+        if (slot->run->remarks.noisy) /* the group's ends may count this job's standard error again */
+            remarks_add_lost(&slot->run->remarks, doc);
+        else
+            remarks_add(&slot->run->remarks, doc);
         json_decref(doc);
         if (record.state == RECORD_LIVE && slot->is_inherited && !slot->is_cancelled &&
             slot->run->config->has_new_program)

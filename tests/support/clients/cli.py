@@ -15,7 +15,7 @@ OK, JOB, USAGE, REFUSED, AWAY, LOCAL, NOWHERE, KUBECTL, INTERRUPTED = 0, 1, 2, 3
 
 
 def environment(**env):
-    """Without settings of whoever runs the tests. The client would send their locale, and refuse their own Python."""
+    """Without the settings of the user. The client would send their locale, and refuse their own Python."""
     kept = {name: value for name, value in os.environ.items() if not name.startswith(("MILLRACE_", "LC_", "TZ"))}
     return {**kept, "PATH": f"/usr/bin:{os.environ['PATH']}", **{name: str(value) for name, value in env.items()}}
 
