@@ -520,7 +520,10 @@ static enum outcome outcome_of(struct map *m, enum run_end end)
         tell_how_to_go_on(m, "to go on", "--resume");
     else if (n.failed)
         tell_of_failures(m);
-    return end == RUN_ALL && (n.failed || m->has_lost) ? EXIT_JOB : outcomes[end];
+    if (m->state.has_lost_files && !m->has_lost)
+        complain("jobs of an earlier start have lost files that they wrote, so their outputs may be wrong; mend the "
+                 "command, and map into another folder");
+    return end == RUN_ALL && (n.failed || m->has_lost || m->state.has_lost_files) ? EXIT_JOB : outcomes[end];
 }
 
 static enum outcome run_it(struct map *m)

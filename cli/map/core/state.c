@@ -11,10 +11,10 @@
  *   again     INDEX                                     failed or lost: to be done under another key
  *   done      INDEX STARTED_MS RUN_US WORKER BYTES OUTPUT TYPE
  *   failed    INDEX STARTED_MS RUN_US WORKER CODE DETAIL JOB CAUSE
+ *   lost      1                                         a job has lost files that it wrote
  *   position  N                                         in the group's ends
  *
- * Older clients wrote nothing after CHOICE or FILES, a group's ID, BASE, OUTPUT and DETAIL. They ignore such
- * fields, but cut the journal off at an unknown word: add fields, never words.
+ * Earlier releases wrote nothing after CHOICE or FILES, a group's ID, BASE, OUTPUT and DETAIL.
  *
  * Losing the last lines costs work, never a result: a file that is not called
  * done is submitted under the same key, which gives the job that there is.
@@ -278,6 +278,10 @@ static bool take_line(void *ctx, const struct journal_line *line)
         return take_text(&r->st->dataset, line->fields[1]);
     if (!strcmp(word, "target"))
         return take_target(r, line);
+    if (!strcmp(word, "lost")) {
+        r->st->has_lost_files = true;
+        return true;
+    }
     if (strcmp(word, "session") != 0)
         return false;
     enter_session(r->st);
@@ -478,6 +482,13 @@ void state_note_session(struct state *st, int64_t wall)
 {
     enter_session(st);
     note_number(st, "session", wall);
+}
+
+void state_note_lost_files(struct state *st)
+{
+    if (!st->has_lost_files)
+        note_number(st, "lost", 1);
+    st->has_lost_files = true;
 }
 
 void state_note_choice(struct state *st, const char *choice)

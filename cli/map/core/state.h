@@ -59,6 +59,7 @@ struct state {
     uint64_t          size;       /* bytes of the journal, the gathered ones too */
     uint64_t          session_at; /* where in it this client's own lines begin */
     struct buf        gathered;
+    bool              has_lost_files; /* that a job wrote, in any session */
 };
 
 /* How a file ended. */
@@ -92,6 +93,7 @@ enum err state_begin(struct state *st, const struct plan *p, struct fault *why) 
 void state_forget(const struct state *st);
 
 void state_note_session(struct state *st, int64_t wall);                    /* a client begins, or goes on */
+void state_note_lost_files(struct state *st);
 void state_note_choice(struct state *st, const char *choice);               /* from here on */
 void state_note_limits(struct state *st, const struct try_limits *limits);  /* from here on */
 void state_note_file(struct state *st, const struct plan *p, size_t index); /* new or changed: to be done */

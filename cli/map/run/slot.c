@@ -445,6 +445,8 @@ void slot_end(struct slot *slot, const struct record *record, uint64_t position)
         slot->run->asking--;
         http_abort(slot->run->config->http, &slot->transfer);
     }
+    if (slot->run->remarks.has_lost) /* before the file counts as done */
+        state_note_lost_files(slot->run->config->state);
     slot->record = *record;
     slot->position = position;
     slot->step = SLOT_IN_FLEET;

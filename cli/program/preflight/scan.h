@@ -53,4 +53,7 @@ void scan_file_use(struct scan s, const char *name, enum file_use use);
 bool scan_may_make_files(const char *code);
 void scan_files_of_code(struct scan s, const char *code, const char *text);
 
+/* Returns (owned) the variable that the statement at this place of the code assigns or loops with, or "". */
+char *scan_variable_at(const char *code, const char *place);
+
 #endif

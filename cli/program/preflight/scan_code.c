@@ -126,6 +126,47 @@ static bool scan_variable(struct scan s, const char *code, const char *reader, c
     return true;
 }
 
+/* Returns true if a name is computed. */
+static bool scan_variables(struct scan s, const char *code, const char *const *readers)
+{
+    bool computes_names = false;
+
+    for (const char *at = code; *at; at++)
+        for (const char *const *reader = readers; *reader; reader++)
+            if (*at == **reader && starts_with(at, *reader))
+                computes_names |= !scan_variable(s, code, *reader, at + strlen(*reader));
+    return computes_names;
+}
+
+/* As in env = os.environ, env = dict(os.environ) and from os import environ as env. */
+static void scan_aliases(struct scan s, const char *code)
+{
+    json_t *aliases = NULL;
+
+    for (const char *at = code; (at = strstr(at, "environ")); at++) {
+        const char *after = at + strlen("environ");
+        char       *alias;
+
+        if (starts_with(after, " as "))
+            alias = xmemdup(after + strlen(" as "), names_length(after + strlen(" as ")));
+        else if (strchr("\n;)", *after) || starts_with(after, ".copy()"))
+            alias = scan_variable_at(code, at);
+        else
+            continue;
+        if (*alias)
+            names_add(&aliases, alias);
+        free(alias);
+    }
+    NAMES_EACH (alias, aliases) {
+        char *readers[] = {xprintf("%s[", alias), xprintf("%s.get(", alias), NULL};
+
+        (void)scan_variables(s, code, (const char *const *)readers);
+        free(readers[0]);
+        free(readers[1]);
+    }
+    json_decref(aliases);
+}
+
 /* Python finds the modules beside its script. */
 static void scan_import(struct scan s, const char *module)
 {
@@ -159,7 +200,7 @@ static void scan_imports(struct scan s, const char *code)
 void scan_code(struct scan s, const char *text)
 {
     json_t *strings = NULL;
-    bool    computes_names = false, had_run_program = s.found->has_run_program;
+    bool    computes_names, had_run_program = s.found->has_run_program;
     char   *own = xstrdup(text), *as_script = s.is_imported ? strstr(own, "\nif __name__") : NULL, *code;
 
     if (as_script)
@@ -171,10 +212,8 @@ void scan_code(struct scan s, const char *text)
         scan_files_of_code(s, code, string);
     scan_imports(s, code);
     s.found->has_run_program |= scan_may_make_files(code);
-    for (const char *at = code; *at; at++)
-        for (const char *const *reader = variable_readers; *reader; reader++)
-            if (*at == **reader && starts_with(at, *reader))
-                computes_names |= !scan_variable(s, code, *reader, at + strlen(*reader));
+    computes_names = scan_variables(s, code, variable_readers);
+    scan_aliases(s, code);
     NAMES_EACH (string, strings) /* as in setting("STEPS"), where that function calls getenv */
         if (computes_names && !string[names_length(string)])
             scan_read(s, string, strlen(string), true);

@@ -82,11 +82,28 @@ static enum file_use use_at(struct place p)
     return use;
 }
 
-/* Returns (owned) the variable that the line of this place assigns or loops with, or "". */
-static char *variable_of(struct place p)
+/* Returns (owned) the attribute for add_argument("--NAME", default=PLACE), or NULL. */
+static char *option_of(struct place p)
 {
-    const char *line = (const char *)memrchr(p.code, '\n', (size_t)(p.start - p.code)) + 1, *after;
+    const char *open = find_call(p);
+    const char *name = open ? memmem(open, (size_t)(p.start - open), "--", strlen("--")) : NULL;
+    char       *attribute;
 
+    if (!name || p.start - open <= (ptrdiff_t)strlen("default=") ||
+        !starts_with(p.start - strlen("default="), "default="))
+        return NULL;
+    attribute = xmemdup(name + strlen("--"), strcspn(name + strlen("--"), "\"'"));
+    for (char *dash = attribute; (dash = strchr(dash, '-'));)
+        *dash = '_';
+    return attribute;
+}
+
+char *scan_variable_at(const char *code, const char *place)
+{
+    const char *line = place, *after;
+
+    while (line > code && !strchr("\n;", line[-1]))
+        line--;
     line += strspn(line, " \t");
     line += starts_with(line, "for ") ? strlen("for ") : 0;
     after = line + names_length(line);
@@ -127,17 +144,24 @@ static bool is_joined(struct place p)
 /* A method such as folder.glob("*") searches a folder that is not known. */
 static bool is_globbed_here(struct place literal)
 {
-    const char *call = literal.start - strlen("glob(");
+    static const char *const owners[] = {"glob.", "Sys.", "Path().", "Path(\".\").", "Path('.').", "cwd().", NULL};
+    const char              *call = literal.start - strlen("glob(");
 
-    return literal.start - literal.code > (ptrdiff_t)strlen("glob(") && starts_with(call, "glob(") &&
-           (!strchr(".r", call[-1]) || (call - literal.code > 4 && names_match("lob.* Sys.*", call - 4)));
+    if (literal.start - literal.code <= (ptrdiff_t)strlen("glob(") || !starts_with(call, "glob("))
+        return false;
+    for (const char *const *owner = owners; *owner; owner++)
+        if (call - literal.code > (ptrdiff_t)strlen(*owner) && starts_with(call - strlen(*owner), *owner))
+            return true;
+    return !strchr(".r", call[-1]);
 }
 
 static void scan_literal(struct scan s, const char *text, struct place literal)
 {
     char *path = xprintf("%s%s", is_joined(literal) ? MENTIONS_UNKNOWN "/" : "", text);
-    char *variable = use_at(literal) ? xstrdup("") : variable_of(literal);
+    char *variable = use_at(literal) ? xstrdup("") : option_of(literal);
 
+    if (!variable)
+        variable = scan_variable_at(literal.code, literal.start);
     note_use(s, path, literal);
     for (int uses = 0; uses < USES_MAX && find_next(&literal, variable); uses++)
         note_use(s, path, literal);
