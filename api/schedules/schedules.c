@@ -35,6 +35,8 @@ static bool check_reply(struct request *r, const struct store_reply *reply)
         answer_no_schedule(r, request_segment(r));
     else if (reply->answer == STORE_MISMATCH)
         request_fail(r, ERR_KEY_REUSED, "this Idempotency-Key was used for another schedule");
+    else if (reply->answer == STORE_STALE)
+        request_fail(r, ERR_WRONG_STATE, "you have several schedules of this name; delete all but one by their ids");
     else if (reply->answer == STORE_FULL)
         request_fail(r, ERR_SCHEDULE_LIMIT,
                      "the fleet has 1,000 schedules or 8 MiB of them, and this key has used up its reserve. "

@@ -7,7 +7,8 @@
 --   check, group, after       whether create.lua would accept a job with these ('' if absent): ok, or its refusal
 --   find, idem, text, sender  the sender's schedule with this Idempotency-Key; mismatch if its text differs
 --   make, id, text, sender, due, idem, needs   text: the client's JSON. due: time of the next job. needs: names for
---                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached
+--                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached.
+--                             It replaces the sender's schedule of that name, under its id; stale: there are several
 --   adopt, id, needs          adds `needs` to a schedule made by release 0.2.0
 --   get, id;  pause, id;  resume, id, due;  forget, id
 --   advance, id, was, due     moves the next due time from `was` to `due`, unless it has changed or `due` is past
@@ -85,10 +86,15 @@ local function update_recent(each)
     end
 end
 
+local function document_of(text)
+    local is_json, document = pcall(cjson.decode, text)
+    return is_json and document or {}
+end
+
 local function name_in_record(job)
     if call('HEXISTS', 'job:' .. job, 'state') == 1 and call('HSETNX', 'job:' .. job, 'schedule', id) == 1 then
-        local is_json, document = pcall(cjson.decode, call('HGET', 'schedule:' .. id, 'text'))
-        if is_json and type(document.name) == 'string' then
+        local document = document_of(call('HGET', 'schedule:' .. id, 'text'))
+        if type(document.name) == 'string' then
             call('HSET', 'job:' .. job, 'schedule-name', document.name)
         end
     end
@@ -184,13 +190,39 @@ local function find_repeat(idem, text, sender)
     end
 end
 
-local function is_within_limits(text, sender)
+local function find_namesakes(name, sender)
+    local found = {}
+    for _, each in ipairs(type(name) == 'string' and name ~= '' and call('ZRANGE', 'schedules', 0, -1) or {}) do
+        local key = 'schedule:' .. each
+        if call('HGET', key, 'sender') == sender and document_of(call('HGET', key, 'text')).name == name then
+            found[#found + 1] = each
+        end
+    end
+    return found
+end
+
+-- A due time that has not been served yet stays, unless the times change.
+local function replace(text, due, idem, wanted)
+    local key = 'schedule:' .. id
+    local old, new = document_of(call('HGET', key, 'text')), document_of(text)
+    needs().set(key, call('HGET', NEEDS, id) or '', nil)
+    call('HDEL', NEEDS, id)
+    call('HSET', key, 'text', text, 'idem', idem, 'needs', wanted)
+    update_needs(id)
+    if (old.cron ~= new.cron or old.zone ~= new.zone) and call('HEXISTS', key, 'paused') == 0 then
+        set_due(due)
+    end
+end
+
+-- replaced: the id of a schedule that does not count, or nil.
+local function is_within_limits(text, sender, replaced)
     local all, own = {count = 1, bytes = #text}, {count = 1, bytes = #text}
     for _, each in ipairs(call('ZRANGE', 'schedules', 0, -1)) do
-        local bytes = call('HSTRLEN', 'schedule:' .. each, 'text')
-        all.count, all.bytes = all.count + 1, all.bytes + bytes
+        local count = each == replaced and 0 or 1
+        local bytes = count * call('HSTRLEN', 'schedule:' .. each, 'text')
+        all.count, all.bytes = all.count + count, all.bytes + bytes
         if call('HGET', 'schedule:' .. each, 'sender') == sender then
-            own.count, own.bytes = own.count + 1, own.bytes + bytes
+            own.count, own.bytes = own.count + count, own.bytes + bytes
         end
     end
     local function fits(use, limit)
@@ -270,14 +302,19 @@ end
 local key = 'schedule:' .. id
 if verb == 'make' then
     local repeated = find_repeat(ARGV[7] or '', ARGV[4], ARGV[5])
-    if repeated or not is_within_limits(ARGV[4], ARGV[5]) then
-        return repeated or 'full'
-    end
-    call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')
-    set_due(ARGV[6])
-    if ARGV[8] then
-        call('HSET', key, 'needs', ARGV[8])
-        update_needs(id)
+    local namesakes = find_namesakes(document_of(ARGV[4]).name, ARGV[5])
+    if repeated or namesakes[2] or not is_within_limits(ARGV[4], ARGV[5], namesakes[1]) then
+        return repeated or namesakes[2] and 'stale' or 'full'
+    elseif namesakes[1] then
+        id, key = namesakes[1], 'schedule:' .. namesakes[1]
+        replace(ARGV[4], ARGV[6], ARGV[7], ARGV[8])
+    else
+        call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')
+        set_due(ARGV[6])
+        if ARGV[8] then
+            call('HSET', key, 'needs', ARGV[8])
+            update_needs(id)
+        end
     end
 elseif call('EXISTS', key) == 0 then
     return 'gone'

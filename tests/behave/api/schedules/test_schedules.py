@@ -124,6 +124,22 @@ def test_two_gateways_create_one_job_for_a_due_time(fleet: Any) -> None:
     assert seen["next"] == schedule["next"] and "note" not in seen
 
 
+def test_a_name_replaces_its_schedule_and_keeps_a_pause(fleet: Any) -> None:
+    first = create(fleet, name="nightly")
+    assert fleet.call("POST", f"/schedules/{first['id']}/pause").ok
+    second = create(fleet, name="nightly", cron="@yearly")
+    assert (second["id"], second["cron"], second["state"]) == (first["id"], "@yearly", "paused")
+    assert fleet.call("POST", f"/schedules/{first['id']}/resume").json()["next"][4:10] == "-01-01"
+
+
+def test_a_name_that_two_stored_schedules_have_is_not_replaced(fleet: Any) -> None:
+    ids, store = [create(fleet, name=name)["id"] for name in ("twin", "other")], fleet.servers.store()
+    text = store.hget(f"schedule:{ids[0]}", "text")
+    store.hset(f"schedule:{ids[1]}", "text", text)  # as 0.6.0 has allowed
+    refused(fleet.call("POST", "/schedules", data=text), 409, "wrong-state", "several schedules")
+    assert [fetch(fleet, {"id": id})["name"] for id in ids] == ["twin"] * 2
+
+
 def test_due_time_handled_twice_creates_one_job(fleet: Any) -> None:
     """This happens when a gateway dies after the submit and before it records the run."""
     schedule = create(fleet)
