@@ -117,6 +117,12 @@ def count(environment, entry, fault, size=0):
 class Shape(LoadTestShape):
     """All users at once, until nothing is left to do: how fast requests come is no matter of their number."""
 
+    def reset_time(self):
+        """Locust calls this before each test, once the form of its page has set the options."""
+        super().reset_time()
+        if self.runner.environment.web_ui:
+            make_crowd(self.runner.environment)
+
     def tick(self):
         if crowd.is_too_late():
             give_up(self.runner.environment, f"not completed {crowd.patience:g} s after the last arrival")
