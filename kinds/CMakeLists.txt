@@ -36,7 +36,7 @@ target_link_libraries(kind_cache PUBLIC ground sha256)
 
 # Programs of others: linked by the program that runs them.
 files_of(command_run command/run run sent build kept integrity locale launch memory failure failed_files collecting
-    keeping remarks kept_copy disk_fault buffers oom_victim in_place in_place_variables)
+    stop keeping remarks kept_copy disk_fault buffers oom_victim in_place in_place_variables)
 files_of(command_guard command/run/guard guard permit grace tree exec warm leftovers handover)
 files_of(command_sandbox command/run/sandbox sandbox root root_cache userns host_paths landlock walls
     syscall_proxy descriptors process installation homes)

@@ -63,10 +63,10 @@ struct task {
     _Atomic int64_t *asleep_ms;
     /* Set by run, unless NULL. */
     struct memory_use *memory_use;
-    /* Or NULL. The worker sets it to the time limit, once that has passed, if run is to fail by itself; else 0. */
+    /* Or NULL. The worker sets it to the time limit if run is to stop its program and fail; else 0. */
     _Atomic int64_t *overdue_s;
-    /* Set by run, unless NULL: the program has ended, and run waits for its other processes until overdue_s. */
-    _Atomic bool *has_leftovers;
+    /* Set by run, unless NULL: it is watching overdue_s. */
+    _Atomic bool *can_stop;
     /* The name of the job's key, "" without one. Only a job of the same sender may get what this one has used. */
     const char *sender;
     /* NULL unless the worker lets this job run in place. */

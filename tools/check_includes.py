@@ -58,13 +58,13 @@ LAYERS = {
     ],
     "kinds/command/run": [
         "run sent build kept integrity locale launch launch_impl memory failure failed_files collecting remarks "
-        "keeping kept_copy disk_fault buffers oom_victim in_place in_place_variables",
+        "keeping kept_copy disk_fault buffers oom_victim in_place in_place_variables stop",
         "guard/",
         "sandbox/ output/",
         "files/",
     ],
     PACKAGE: [
-        "__init__ executor pool joblib named named_ends named_results spawned",
+        "__init__ executor session pool joblib django named named_ends named_results spawned spawn_options inline",
         "_executor/",
         "_program/",
         "unpacking",
@@ -72,7 +72,7 @@ LAYERS = {
         "_pickles/",
         "client job group many matmul parameters",
         "_http/",
-        "errors durations futures progress rebuild _memory _durable _warn",
+        "errors current durations futures progress rebuild _memory _durable _warn",
         "packer/",
     ],
     LAUNCHER: [

@@ -28,11 +28,13 @@
 /* Returns a free slot whose executor for the kind is ready. Otherwise starts one, and sets *is_starting if it can. */
 static struct slot *find_slot(struct worker *w, int kind, bool *is_starting)
 {
+    bool spares = kept_can_spare(w, kind);
+
     *is_starting = false;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++) {
         struct child *c = slot_child(s, kind);
 
-        if (s->step != STEP_FREE)
+        if (s->step != STEP_FREE || (spares && kept_is_idle(s)))
             continue;
         if (c->state == CHILD_READY)
             return s;

@@ -154,7 +154,7 @@ struct frame_shared {
     _Atomic int64_t        sigterm_ms; /* monotonic, at position 0: when the executor last got SIGTERM; 0: never */
     _Atomic int64_t        asleep_ms;  /* as in struct task */
     _Atomic int64_t        overdue_s;  /* as in struct task */
-    _Atomic bool           has_leftovers; /* as in struct task */
+    _Atomic bool           can_stop;   /* as in struct task */
     _Atomic uint32_t       is_synced;  /* as in struct task */
     _Atomic uint32_t       may_create_output; /* 1: the worker has a place for a large result */
     struct proctree_totals own_usage;  /* from an executor of programs, if /proc hides it */

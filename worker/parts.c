@@ -32,6 +32,7 @@
 #include "worker/slot/in_place.h"
 #include "worker/slot/simd.h"
 #include "worker/slot/staging.h"
+#include "worker/writable.h"
 
 #define CLOSE_MS 3000 /* for the executors to exit; one that has a blob open may hang */
 
@@ -82,6 +83,8 @@ static enum err read_list(struct worker *w, enum list_of what, const char *path,
     e = commands_copy(path, &w->list_copies[what], why);
     if (!e)
         e = commands_read_copy(what, w->list_copies[what], path, &w->lists[what], why);
+    if (!e)
+        e = writable_check(w->lists[what], w->settings, why);
     return e ? e : commands_check_programs(w->lists[what], why);
 }
 

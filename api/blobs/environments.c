@@ -82,6 +82,8 @@ static void add_view_of_jobs(const struct command *c, json_t *entry)
 
     for (char *const *folder = c->folders; folder && *folder; folder++)
         json_array_append_new(folders, json_string(*folder));
+    for (char *const *folder = c->writable; folder && *folder; folder++)
+        json_array_append_new(folders, json_string(*folder));
     for (char *const *pair = c->environment; pair && *pair; pair++)
         json_array_append_new(variables, json_stringn(*pair, strcspn(*pair, "=")));
     json_object_set_new(entry, "folders", folders);

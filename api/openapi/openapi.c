@@ -386,6 +386,17 @@ static void add_callback(json_t *operation, const struct call *call)
                             json_pack("{s:o}", "ended", describe_callback(call->kind ? "Job" : "Group")));
 }
 
+/* These need a key even from the owner. */
+static bool is_for_programs(const struct call *call)
+{
+    static const char *const paths[] = {"/programs", "/packages", "/data"};
+
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++)
+        if (starts_with(call->route->path, paths[i]))
+            return true;
+    return call->kind && !strcmp(call->kind->name, "run");
+}
+
 static void add_call(json_t *paths, const struct call *call, const char *path)
 {
     json_t *operation = json_pack("{s:o, s:s, s:o, s:o}", "operationId", operation_id(call->route->method, path),
@@ -404,6 +415,8 @@ static void add_call(json_t *paths, const struct call *call, const char *path)
     add_callback(operation, call);
     if (call->route->access == ACCESS_OPEN)
         json_object_set_new(operation, "security", json_array());
+    else if (is_for_programs(call))
+        json_object_set_new(operation, "security", json_pack("[{s:[]}]", "key"));
     if (!json_object_get(paths, path))
         json_object_set_new(paths, path, json_object());
     json_object_set_new(json_object_get(paths, path), method, operation);
@@ -457,7 +470,7 @@ static json_t *describe_gateway(const struct route *routes, bool has_keys)
         "A fleet for CPU-bound jobs. A later version may add fields, parameters and codes, and removes "
         "none. HEAD works where GET does. A file that is described as " BYTES " may be sent with its own media type.",
         "license", "name", "Apache License 2.0", "identifier", "Apache-2.0", "security",
-        has_keys ? json_pack("[{s:[]}]", "key") : json_array(), "paths", paths, "components", "schemas",
+        json_pack(has_keys ? "[{s:[]}]" : "[{s:[]}, {}]", "key"), "paths", paths, "components", "schemas",
         openapi_schemas(), "examples", describe_errors(), "securitySchemes", "key", "type", "http", "scheme", "bearer");
 }
 

@@ -356,7 +356,7 @@ const struct schema gateway_schemas[] = {
             {"settling", "flag", "Whether a worker with another Python may be about to report."},
             {"allowed", "flag", "Whether the key of this request may use it."},
             {"network", "flag", "Whether programs may open connections."},
-            {"folders?", "text[]", "If allowed: additional folders that programs may read."},
+            {"folders?", "text[]", "If allowed: additional folders that programs may read, or also change."},
             {"variables?", "text[]", "If allowed: the names of the variables that the operator sets."},
             {"path?", "text", "If allowed: the PATH of a program without packages."})},
     {"Variant", "An environment as some live workers have it.",

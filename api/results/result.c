@@ -22,7 +22,9 @@
 #include "api/reply/longpoll.h"
 #include "api/reply/reads.h"
 #include "api/results/pieces.h"
+#include "common/base64.h"
 #include "common/log.h"
+#include "common/str.h"
 #include "kinds/render.h"
 
 #define NO_FILE "the file that holds the result is no longer there"
@@ -528,20 +530,51 @@ static void ask_record(struct request *r, const char *id, bool watch, store_fn *
     read_job(r, id, watch, false, fn, ctx);
 }
 
-static void files_end(struct request *r)
+static void await_end(struct request *r, const struct longpoll *poll)
 {
-    static const struct longpoll poll = {
-        .ask = ask_record, .is_over = job_has_ended, .answer = answer_files, .answer_gone = answer_no_job};
     const char  *id;
     struct fault why;
 
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else if ((id = request_job_id(r)))
-        longpoll_start(r, id, &poll);
+        longpoll_start(r, id, poll);
+}
+
+static void files_end(struct request *r)
+{
+    static const struct longpoll poll = {
+        .ask = ask_record, .is_over = job_has_ended, .answer = answer_files, .answer_gone = answer_no_job};
+
+    await_end(r, &poll);
 }
 
 const struct handler files_handler = {NULL, NULL, files_end, longpoll_gone};
+
+/* ---- the exception of a failed call ---- */
+
+static void answer_exception(struct request *r, const struct store_reply *reply)
+{
+    const struct record *record = reply->record;
+    bool                 is_last_error = record->state == JOB_FAILED && starts_with(record->error_code, "command-");
+    struct buf           body = {};
+
+    if (is_last_error && *record->exception && base64_read(record->exception, &body))
+        request_answer(r, 200, "application/octet-stream", &body);
+    else
+        request_fail(r, ERR_NO_RESULT, "the job has not failed with an exception; its record has its state and error");
+    buf_free(&body);
+}
+
+static void exception_end(struct request *r)
+{
+    static const struct longpoll poll = {
+        .ask = ask_record, .is_over = job_has_ended, .answer = answer_exception, .answer_gone = answer_no_job};
+
+    await_end(r, &poll);
+}
+
+const struct handler exception_handler = {NULL, NULL, exception_end, longpoll_gone};
 
 /* ---- DELETE: the client has it, it may go ---------------------------------------------- */
 

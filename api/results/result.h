@@ -6,7 +6,7 @@
 struct gateway;
 struct store_reply;
 
-extern const struct handler result_handler, result_delete_handler, files_handler;
+extern const struct handler result_handler, result_delete_handler, files_handler, exception_handler;
 
 /* Returns a reader (owned) for a completed job's result, inline or in blobs. NULL: the result is not available. */
 struct pieces *result_pieces(struct gateway *gw, const struct store_reply *reply);

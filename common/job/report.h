@@ -11,6 +11,8 @@
 #define REPORT_CAUSE_BYTES 400
 #define REPORT_OUTPUT_BYTES 4096
 #define REPORT_STDERR_BYTES 400 /* of `output`, if the job has completed */
+#define REPORT_EXCEPTION_MAX 65536
+#define PROGRAM_GRACE_MS 5000 /* from SIGTERM to SIGKILL, after a cancel or at the time limit */
 #define REPORT_LOST_NAMES 3
 #define REPORT_NAME_BYTES 128
 #define REPORT_NEED_BYTES 512
@@ -60,6 +62,7 @@ struct program_report {
     uint32_t            blames_environment; /* 1: its interpreter or a listed module may be broken */
     uint32_t            is_unstarted;       /* 1: the program is known not to have started */
     uint32_t            is_final;           /* 1: another attempt would fail in the same way */
+    uint32_t            exception_bytes;    /* in place of the result: what a kept process answered as it failed */
     struct disk_report  disk;
 
     /* Of a sent program that completed. */

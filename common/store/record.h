@@ -32,6 +32,7 @@ struct record {
     const char    *worker;             /* owner of the last claim */
     const char    *error_code, *error_detail; /* the detail may start with a line that has the cause */
     const char    *error_output;              /* the last lines of the program that failed */
+    const char    *exception;                 /* in base64, what it answered as a kept process; "" without */
     int64_t        raised;                    /* calls that raised an exception, such as raised_cause */
     const char    *raised_cause;
     const char    *blocked; /* why no live worker fits it, or "" */

@@ -49,6 +49,7 @@ static const struct {
     {"code", TEXT, AT(error_code)},
     {"detail", TEXT, AT(error_detail)},
     {"tail", TEXT, AT(error_output)},
+    {"exception", TEXT, AT(exception)},
     {"raised", INTEGER, AT(raised)},
     {"blocked", TEXT, AT(blocked)},
     {"raised-cause", TEXT, AT(raised_cause)},
@@ -120,7 +121,7 @@ static void read_nothing(struct record *record)
     record->result_blob = record->verified = record->called = record->layout = record->said = record->tries = "";
     record->blocked = record->waits = record->replaced_by = record->error_output = record->raised_cause = "";
     record->schedule = record->schedule_name = record->written = record->remarks = record->placed = "";
-    record->files_blob = "";
+    record->files_blob = record->exception = "";
     record->result_bytes = -1;
     record->state = JOB_STATE_COUNT;
 }

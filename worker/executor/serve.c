@@ -231,7 +231,7 @@ struct task serve_describe(const struct server *x, const struct frame_job *job, 
     task.progress = &shared->progress;
     task.ready_ms = &shared->ready_ms;
     task.memory_use = &shared->memory_use;
-    task.has_leftovers = &shared->has_leftovers;
+    task.can_stop = &shared->can_stop;
     task.asleep_ms = &shared->asleep_ms;
     task.permit = shared->permit.attempt ? &shared->permit : NULL;
     task.checkpoint = &shared->checkpoint;

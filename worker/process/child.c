@@ -236,8 +236,8 @@ static void take_frame(struct child *c, union frame *frame, size_t len)
     } else if (c->keeping && len == sizeof(struct frame_release) && frame->type == FRAME_RELEASE) {
         c->keeping = KEEPING_NOTHING;
         c->events->released(c->ctx, c);
-    } else {
-        child_kill(c, KILL_GARBLED);
+    } else { /* a job that is being stopped gets no file */
+        child_kill(c, c->state == CHILD_LEAVING ? c->killed : KILL_GARBLED);
     }
 }
 
@@ -559,7 +559,7 @@ void child_run(struct child *c, const struct child_job *job)
         atomic_store_explicit(&shared->memory_use.bytes, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->asleep_ms, 0, memory_order_relaxed);
     atomic_store_explicit(&shared->overdue_s, 0, memory_order_relaxed);
-    atomic_store_explicit(&shared->has_leftovers, false, memory_order_relaxed);
+    atomic_store_explicit(&shared->can_stop, false, memory_order_relaxed);
     checkpoint_write(&shared->checkpoint, job->from);
     if (c->config->ringbuf_bytes)
         ringbuf_clear(ringbuf_of(c));
@@ -595,11 +595,11 @@ void child_set_overdue(struct child *c)
     atomic_store(&shared->overdue_s, c->limit_s);
 }
 
-bool child_has_leftovers(const struct child *c)
+bool child_can_stop(const struct child *c)
 {
     const struct frame_shared *shared = c->shared;
 
-    return atomic_load(&shared->has_leftovers);
+    return atomic_load(&shared->can_stop);
 }
 
 const void *child_output(const struct child *c)
@@ -687,18 +687,31 @@ void child_kill(struct child *c, enum kill_reason reason)
     kill(c->pid, SIGKILL);
 }
 
-void child_end_job(struct child *c, enum kill_reason reason)
+static void drop_job(struct child *c, enum kill_reason reason)
 {
     struct frame_shared *shared = c->shared;
 
-    if (!c->carrier && !c->sharer_count) {
+    c->state = CHILD_LEAVING;
+    c->killed = reason;
+    c->start_ms = mono_ms();
+    atomic_store(&shared->is_dropped, 1);
+}
+
+void child_end_job(struct child *c, enum kill_reason reason)
+{
+    if (!c->carrier && !c->sharer_count)
         child_kill(c, reason);
-    } else if (c->state == CHILD_BUSY) {
-        c->state = CHILD_LEAVING;
-        c->killed = reason;
-        c->start_ms = mono_ms();
-        atomic_store(&shared->is_dropped, 1);
-    }
+    else if (c->state == CHILD_BUSY)
+        drop_job(c, reason);
+}
+
+bool child_stop_program(struct child *c)
+{
+    if (c->state != CHILD_BUSY || c->asked || !child_can_stop(c))
+        return false;
+    child_set_overdue(c);
+    drop_job(c, KILL_JOB);
+    return true;
 }
 
 void child_recycle(struct child *c, int64_t now_ms)

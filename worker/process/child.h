@@ -172,7 +172,7 @@ void child_wish(struct child *c);
 
 /* Asks the executor of a program to fail its job for the time limit. */
 void child_set_overdue(struct child *c);
-bool child_has_leftovers(const struct child *c); /* as in struct task */
+bool child_can_stop(const struct child *c); /* as in struct task */
 
 /* Hands over several small jobs, which the caller has written to child_input (kinds/batch.h); only while READY. */
 void *child_input(const struct child *c);
@@ -210,6 +210,9 @@ void child_kill(struct child *c, enum kill_reason reason);
 
 /* Ends the job: by child_kill, unless others share the process. events->ended follows either way. */
 void child_end_job(struct child *c, enum kill_reason reason);
+
+/* The same for a program that gets SIGTERM and its grace first. Returns false, and does nothing, if none is running. */
+bool child_stop_program(struct child *c);
 
 /* Replaces a READY process that has grown, or is old and keeps no process. */
 void child_recycle(struct child *c, int64_t now_ms);

@@ -19,7 +19,6 @@
 #include <stdlib.h>
 
 #include "common/clock.h"
-#include "kinds/command/spec/sent.h"
 #include "worker/inbox/consume.h"
 #include "worker/inbox/prefetch.h"
 #include "worker/process/outcome.h"
@@ -45,8 +44,10 @@
 #define RENEW_MS 1000
 #define CHECKPOINT_MS 3000     /* a shorter attempt leaves none: it would cost more than to begin again */
 #define PREPARE_MS 3600000     /* beyond the time limit, to fetch and unpack packages and data */
-#define OVERDUE_MS 2000        /* beyond the time limit, for an executor to say what its program was doing */
 #define RECORD_RESULT_MAX 8192 /* beyond that a result lies in a blob, if the gateways have them */
+
+/* Beyond the time limit, for an executor to stop its program and say what that was doing. */
+#define OVERDUE_MS (PROGRAM_GRACE_MS + 2000)
 
 const struct kind_spec *attempt_kind(const struct slot *s) { return s->worker->kinds[s->delivery->kind]; }
 
@@ -81,13 +82,14 @@ enum step attempt_fail(struct slot *s, const struct fault *why)
     return next == STEP_FAIL ? fit_after_run(s, next) : next;
 }
 
-/* Ends the work at once. The caller then leaves the step, which drops the blobs. */
-static void attempt_stop(struct slot *s, enum kill_reason reason)
+/* Ends the work, at once unless a program has_grace. The caller then leaves the step, which drops the blobs. */
+static void attempt_stop(struct slot *s, enum kill_reason reason, bool has_grace)
 {
     if (s->step != STEP_RUN)
         return;
     usage_sample(s);
-    child_end_job(slot_child(s, s->delivery->kind), reason);
+    if (!has_grace || !child_stop_program(slot_child(s, s->delivery->kind)))
+        child_end_job(slot_child(s, s->delivery->kind), reason);
     output_end(s);
     usage_report(s, 0);
 }
@@ -95,21 +97,21 @@ static void attempt_stop(struct slot *s, enum kill_reason reason)
 void attempt_hand_back(struct slot *s)
 {
     attempt_renew(s, mono_ms()); /* with the last checkpoint */
-    attempt_stop(s, KILL_END);
+    attempt_stop(s, KILL_END, false);
     slot_go(s, STEP_HAND_BACK);
 }
 
 void attempt_pass_on(struct slot *s)
 {
     attempt_renew(s, mono_ms());
-    attempt_stop(s, KILL_JOB);
+    attempt_stop(s, KILL_JOB, false);
     slot_go(s, STEP_PAUSE);
 }
 
 void attempt_give_up(struct slot *s, const struct fault *why)
 {
     attempt_renew(s, mono_ms());
-    attempt_stop(s, KILL_JOB);
+    attempt_stop(s, KILL_JOB, false);
     slot_go(s, attempt_fail(s, why));
 }
 
@@ -130,14 +132,14 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
         return; /* settling: that answer will say the same */
     if (reply->answer == STORE_STALE) {
         log_event(EVENT_JOB_TAKEN_OVER, SLOT_JOB(s), LOG_INT("run_ms", mono_ms() - s->claimed_ms));
-        attempt_stop(s, KILL_JOB);
+        attempt_stop(s, KILL_JOB, false);
         checkpoints_end(s);
         s->claimed_ms = 0;
         slot_go(s, STEP_AWAIT);
     } else if (reply->answer == STORE_CANCELLED || reply->answer == STORE_GONE) {
         log_event(reply->answer == STORE_GONE ? EVENT_JOB_GONE : EVENT_JOB_STOPPED, SLOT_JOB(s),
                   LOG_INT("run_ms", mono_ms() - s->claimed_ms));
-        attempt_stop(s, KILL_JOB);
+        attempt_stop(s, KILL_JOB, !s->lease.guard_ms); /* a run in place gets its grace from its guard */
         checkpoints_delete(s);
         slot_go(s, STEP_ACK);
     }
@@ -235,10 +237,9 @@ void attempts_renew(struct worker *w, int64_t now_ms, bool is_early)
 static void end_overdue(struct slot *s, int64_t now_ms)
 {
     struct child *executor = slot_child(s, s->delivery->kind);
-    bool          has_logs = attempt_kind(s) == &run_spec && sent_collects(&s->order.job.args);
 
     usage_sample(s);
-    if ((has_logs || child_has_leftovers(executor)) && now_ms - s->limit_ms < OVERDUE_MS)
+    if (child_can_stop(executor) && now_ms - s->limit_ms < OVERDUE_MS)
         child_set_overdue(executor);
     else
         child_end_job(executor, KILL_TIMEOUT); /* its end fails the attempt */

@@ -8,7 +8,7 @@
 
 static struct child *keeper_of(struct slot *s) { return &s->children[PROGRAM_command]; }
 
-static bool is_idle(struct slot *s) { return s->step == STEP_FREE && keeper_of(s)->keeping == KEEPING_PROCESS; }
+bool kept_is_idle(struct slot *s) { return s->step == STEP_FREE && keeper_of(s)->keeping == KEEPING_PROCESS; }
 
 enum kept_fit kept_fit(const struct slot *s, const struct msg *m)
 {
@@ -42,14 +42,23 @@ struct slot *kept_choose(struct slot *s, const struct delivery *d)
     return s;
 }
 
+bool kept_can_spare(struct worker *w, int kind)
+{
+    for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
+        if (s->step == STEP_FREE && !kept_is_idle(s) && slot_child(s, kind) != keeper_of(s) &&
+            !child_is_failing(slot_child(s, kind)))
+            return true;
+    return false;
+}
+
 static void end_oversubscribed(struct worker *w)
 {
     int64_t used = 0;
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        used += is_idle(s) ? s->kept.slots : s->step != STEP_FREE;
+        used += kept_is_idle(s) ? s->kept.slots : s->step != STEP_FREE;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count && used > w->slot_count; s++)
-        if (is_idle(s)) {
+        if (kept_is_idle(s)) {
             child_release(keeper_of(s));
             used -= s->kept.slots;
         }
@@ -86,7 +95,7 @@ bool kept_end_idle(struct worker *w)
     bool is_any = false;
 
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-        if (is_idle(s)) {
+        if (kept_is_idle(s)) {
             child_release(keeper_of(s));
             is_any = true;
         }

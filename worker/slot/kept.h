@@ -16,6 +16,11 @@ enum kept_fit kept_fit(const struct slot *s, const struct msg *m);
 /* Returns the free slot that fits a message best: s, which is free, unless another fits better. */
 struct slot *kept_choose(struct slot *s, const struct delivery *d);
 
+bool kept_is_idle(struct slot *s); /* the slot is free, and keeps a process */
+
+/* True if a job of this kind, which runs no program, can have a free slot that keeps no process. */
+bool kept_can_spare(struct worker *w, int kind);
+
 /* Call before the slot works with the executor c; NULL: it is reserved for the job of another slot. Ends the processes
  * whose CPUs and memory that work needs. Returns false while the slot's own is ending; events->released follows. */
 bool kept_make_room(struct slot *s, const struct child *c);

@@ -13,6 +13,7 @@
 #include <sys/stat.h>
 #include <time.h>
 
+#include "common/base64.h"
 #include "common/clock.h"
 #include "common/job/collected.h"
 #include "common/store/tally.h"
@@ -256,6 +257,15 @@ static void put_text(struct buf *out, const char *name, const char *text, size_t
     buf_json_bytes(out, text, strnlen(text, most));
 }
 
+static void put_exception(struct buf *out, const struct child *executor, uint32_t bytes)
+{
+    if (!bytes || bytes > MIN(REPORT_EXCEPTION_MAX, child_output_max(executor)))
+        return;
+    buf_text(out, ",\"exception\":\"");
+    base64_put(out, child_output(executor), bytes);
+    buf_text(out, "\"");
+}
+
 static void end_report(struct slot *s)
 {
     buf_printf(&s->usage.report, "}");
@@ -275,6 +285,7 @@ void usage_report(struct slot *s, int status)
     if (u->failure) {
         put_text(&u->report, "cause", u->failure->cause, sizeof u->failure->cause);
         put_text(&u->report, "tail", u->failure->output, sizeof u->failure->output);
+        put_exception(&u->report, u->child, u->failure->exception_bytes);
     }
     u->child = NULL;
     end_report(s);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/wait.h>
 
 #include "common/str.h"
@@ -188,16 +189,61 @@ enum err failure_of_status(struct run *r, const struct guard_report *report)
     return WIFSIGNALED(status) ? explain_signal(r, e, WTERMSIG(status), &line) : explain_exit_code(r, e, code, &line);
 }
 
-static enum err report_raised(struct run *r)
+static void find_exception(const struct run *r, struct cause_line *out)
 {
-    struct tail       text = {.len = 0};
-    struct cause_line line;
+    struct tail text = {.len = 0};
 
     tail_add(&text, r->progress.exception, strlen(r->progress.exception));
     failure_hide_variables(r, &text);
-    find_cause(&text, &line);
-    if (line.is_memory && starts_with(line.text, "MemoryError") && r->memory_max < r->task->memory_ceiling &&
-        refused_at(r) != r->command->memory_max)
+    find_cause(&text, out);
+}
+
+static bool can_grow_for(const struct run *r, const struct cause_line *line)
+{
+    return line->is_memory && starts_with(line->text, "MemoryError") && r->memory_max < r->task->memory_ceiling &&
+           refused_at(r) != r->command->memory_max;
+}
+
+enum err failure_of_answer(struct run *r, enum err e, const struct buf *bytes)
+{
+    struct task      *task = r->task;
+    size_t            text_len = bytes->len ? strnlen(bytes->data, bytes->len) : 0;
+    size_t            data_len = bytes->len - MIN(text_len + 1, bytes->len);
+    struct buf        text = {};
+    char              hint[HINT_BYTES];
+    struct cause_line line;
+
+    buf_append(&text, bytes->data, text_len);
+    variables_hide(task->args, &text);
+    launch_log_output(r, text.data, text.len);
+    buf_free(&text);
+    if (data_len && data_len <= MIN(REPORT_EXCEPTION_MAX, task->room_max)) {
+        memcpy(task->output, bytes->data + text_len + 1, data_len);
+        task->report.exception_bytes = (uint32_t)data_len;
+    }
+    failure_hide_variables(r, &r->tail);
+    if (r->progress.raised)
+        find_exception(r, &line);
+    else
+        find_cause(&r->tail, &line);
+    e = failure_explain(r, e, "the call failed");
+    if (can_grow_for(r, &line))
+        return explain_refusal(r, e, line.text);
+    if (line.is_memory)
+        set_memory_cause(r, refused_at(r), line.text);
+    else if (find_hint(r, false, hint))
+        set_cause(r, "%s (%s)", line.text, hint);
+    else if (*line.text)
+        set_cause(r, "%s", line.text);
+    return e;
+}
+
+static enum err report_raised(struct run *r)
+{
+    struct cause_line line;
+
+    find_exception(r, &line);
+    if (can_grow_for(r, &line))
         return explain_refusal(r, fault_set(&r->task->why, ERR_MEMORY, "a call raised %s", line.text), line.text);
     r->task->report.raised = r->progress.raised;
     r->task->report.blames_environment = signs_blame_environment(line.text, r->command->modules);

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sysexits.h>
 #include <unistd.h>
 
 #include "common/str.h"
@@ -123,6 +124,7 @@ static enum err launch(struct task *task, const struct guard_file *input, const 
     struct command     command = {.name = (char *)args_rest(args, "arg"),
                                   .input = sent_mentions(args, SENT_IN) ? INPUT_FILE : INPUT_STDIN,
                                   .output = sent_mentions(args, SENT_OUT) ? OUTPUT_FILE : OUTPUT_STDOUT,
+                                  .is_retry = {[EX_TEMPFAIL] = true},
                                   .has_network = true};
 
     task->checkpoint_files = NULL; /* nobody has signed a checkpoint */

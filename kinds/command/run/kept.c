@@ -19,7 +19,6 @@
 #include "kinds/command/run/output/answer.h"
 #include "kinds/command/run/sandbox/descriptors.h"
 
-#define IDLE_MS 60000
 #define PAUSE_MS 1000  /* after so long without a job, its cache entries are checked as for a new process */
 #define CLOSED_MS 5000 /* a process that has closed its socket may take this long to exit */
 #define MODULES_MS 50  /* between checks of the modules, which would slow down a stream of short jobs */
@@ -127,8 +126,6 @@ static bool wait_idle(int fd)
     while (!watch(fds, fd) && !fds[ON_SOCKET].revents && !fds[ON_REPORT].revents) {
         if (fds[ON_OTHER].revents)
             return true;
-        if (mono_ms() - kept.idle_ms >= IDLE_MS)
-            break;
     }
     end();
     return false;
@@ -225,6 +222,11 @@ static enum err await_answer(struct answer *answer, bool *has_died)
     enum err      e = ERR_OK;
 
     while (!e && !answer_is_complete(answer)) {
+        if (stop_overdue_s(&kept.run)) {
+            shutdown(kept.socket, SHUT_RDWR); /* or it could block in an answer */
+            stop_program(&kept.run);
+            return fault_set(&kept.run.task->why, ERR_TIMEOUT, REPORT_TIME_LIMIT, stop_overdue_s(&kept.run));
+        }
         e = integrity_during(&kept.run) ? ERR_IO : watch(fds, -1);
         if (!e && fds[ON_SOCKET].revents) { /* first, because it may exit right after its answer */
             e = read_answer(answer);
@@ -251,11 +253,16 @@ static enum err serve(const struct kept_job *job, int64_t begun_ms, bool *has_di
     r->tail.len = 0;
     r->progress = (struct progress){0};
     outlet_open(&answer.outlet, task);
+    stop_allow(r, true);
     e = send_job(job);
     if (!e)
         e = await_answer(&answer, has_died);
+    stop_allow(r, e == ERR_TIMEOUT);
     drain(r->guard.errors, launch_read_errors);
     drain(r->guard.progress, launch_read_progress);
+    if (!e && answer.error)
+        e = failure_of_answer(r, answer.error, &answer.failure);
+    buf_free(&answer.failure);
     e = failure_end_report(r, integrity_after(r, e));
     if (e)
         outlet_drop(&answer.outlet);

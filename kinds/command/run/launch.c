@@ -89,6 +89,17 @@ static char *make_path(const struct run *r)
     return venv ? xprintf("PATH=%s/bin:%s", venv, path) : xprintf("PATH=%s", path);
 }
 
+/* The result is owned. */
+static char *list_writable(char *const *folders)
+{
+    struct buf text = {};
+
+    buf_text(&text, "MILLRACE_WRITABLE=");
+    for (char *const *folder = folders; *folder; folder++)
+        buf_printf(&text, "%s%s", folder > folders ? ":" : "", *folder);
+    return buf_detach(&text);
+}
+
 /* The result is owned. Only PATH, LANG and the GPUs are inherited from the executor. */
 static char **make_environment(const struct run *r, const char *home)
 {
@@ -99,7 +110,7 @@ static char **make_environment(const struct run *r, const char *home)
     char        *gpus = environment_gpus(listed);
     char       **environment, **at;
 
-    at = environment = xcalloc(count + 9 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
+    at = environment = xcalloc(count + 10 + LANDLOCK_VARIABLES + THREAD_VARIABLES, sizeof *environment);
     *at++ = xprintf("HOME=%s", home);
     *at++ = xprintf("TMPDIR=%s/" FOLDER_TMP, home);
     *at++ = xprintf("MILLRACE_STATE=%s/" FOLDER_STATE, home);
@@ -107,6 +118,8 @@ static char **make_environment(const struct run *r, const char *home)
         *at++ = xprintf(LAUNCH_JOBS_VARIABLE "=%d", GUARD_JOBS_FD);
     if (r->task->memory_ceiling)
         *at++ = xprintf("MILLRACE_MEMORY_MIB=%llu", (unsigned long long)r->memory_max >> 20);
+    if (r->launch->sandbox && r->launch->sandbox->writable)
+        *at++ = list_writable(r->launch->sandbox->writable);
     *at++ = make_path(r);
     if (r->launch->venv)
         *at++ = xprintf("VIRTUAL_ENV=%s", r->launch->venv);
@@ -267,6 +280,7 @@ static enum err start(struct run *r, int jobs)
         sandbox.program = NULL; /* the guard has nothing to copy */
     if (!e && order.walls.listener_flags)
         e = syscall_proxy_open(&r->proxy, &r->folder, &r->task->why);
+    r->proxy.writable = sandbox.writable;
     order.walls.listener_socket = r->proxy.program_end;
     if (!e)
         e = start_guard(r, &order, &sandbox);
@@ -305,8 +319,7 @@ static void publish_output(struct run *r, const char *bytes, size_t len, bool is
     ringbuf_write(r->task->ringbuf, r->task->ringbuf_bytes, bytes, end ? (size_t)(end - bytes) : len);
 }
 
-/* Adds output that is not the result, and may explain a failure. */
-static void log_output(struct run *r, const char *bytes, size_t len)
+void launch_log_output(struct run *r, const char *bytes, size_t len)
 {
     tail_add(&r->tail, bytes, len);
     /* Clients would print that line for a job that then succeeds elsewhere. If the job fails, its error has it. */
@@ -314,10 +327,10 @@ static void log_output(struct run *r, const char *bytes, size_t len)
         publish_output(r, bytes, len, false);
 }
 
-/* The same for output that the record of a completed job reports. */
+/* Adds output that the record of a completed job reports. */
 static void log_stderr(struct run *r, const char *bytes, size_t len)
 {
-    log_output(r, bytes, len);
+    launch_log_output(r, bytes, len);
     remarks_add_stderr(r, bytes, len);
 }
 
@@ -332,7 +345,7 @@ static enum err read_stdout(struct run *r)
     if (is_result)
         publish_output(r, bytes, len, true);
     else
-        log_output(r, bytes, len);
+        launch_log_output(r, bytes, len);
     if (r->launch->collects)
         return collecting_spool(r, bytes, len);
     return is_result ? collect_write(&r->collect, bytes, len) : ERR_OK;
@@ -355,7 +368,7 @@ size_t launch_read_errors(struct run *r)
     char   bytes[READ_BYTES];
     size_t len = read_pipe(&r->guard.errors, bytes);
 
-    log_output(r, bytes, len);
+    launch_log_output(r, bytes, len);
     return len;
 }
 
@@ -373,7 +386,7 @@ size_t launch_read_progress(struct run *r)
 /* Adds a line (taken) to the program's output. */
 static void note(struct run *r, char *line)
 {
-    log_output(r, line, strlen(line));
+    launch_log_output(r, line, strlen(line));
     free(line);
 }
 
@@ -427,8 +440,8 @@ static void begin_leftovers(struct run *r, const struct guard_report *report)
     if (fstat(r->guard.out, &pipe) == 0) /* fails if the pipe is closed: no writer is left */
         l->pipe = pipe.st_ino;
     l->ancestor = l->pipe || l->folder >= 0 ? report->top : 0;
-    if (l->ancestor && r->task->has_leftovers)
-        atomic_store(r->task->has_leftovers, true);
+    if (l->ancestor)
+        stop_allow(r, true);
 }
 
 static enum err check_leftovers(struct run *r)
@@ -466,8 +479,6 @@ static enum err check_leftovers(struct run *r)
     return ERR_OK;
 }
 
-static int64_t overdue_s(const struct run *r) { return r->task->overdue_s ? atomic_load(r->task->overdue_s) : 0; }
-
 /* Another attempt would repeat the program's work. It cannot help if the leftovers only sleep, have had more time than
  * the program, and have saved no state to go on from. */
 static enum err fail_for_leftovers(struct run *r, int64_t limit_s)
@@ -484,10 +495,10 @@ static enum err fail_for_leftovers(struct run *r, int64_t limit_s)
 
 static enum err supervise(struct run *r)
 {
-    if (r->leftovers.ancestor && *r->leftovers.name && (overdue_s(r) || mono_ms() >= r->deadline_ms))
-        return fail_for_leftovers(r, overdue_s(r) ? overdue_s(r) : r->command->timeout_s);
-    if (overdue_s(r))
-        return fault_set(&r->task->why, ERR_TIMEOUT, REPORT_TIME_LIMIT, overdue_s(r));
+    if (r->leftovers.ancestor && *r->leftovers.name && (stop_overdue_s(r) || mono_ms() >= r->deadline_ms))
+        return fail_for_leftovers(r, stop_overdue_s(r) ? stop_overdue_s(r) : r->command->timeout_s);
+    if (stop_overdue_s(r))
+        return fault_set(&r->task->why, ERR_TIMEOUT, REPORT_TIME_LIMIT, stop_overdue_s(r));
     if (mono_ms() >= r->deadline_ms)
         return failure_explain(r, ERR_TIMEOUT, "the program ran longer than the %lld s of the command %s",
                                (long long)r->command->timeout_s, r->command->name);
@@ -649,8 +660,13 @@ static enum err collect_output_folder(struct run *r)
 static enum err run_to_end(struct run *r)
 {
     struct guard_report report = {0};
-    enum err            e = follow(r, &report);
+    enum err            e;
 
+    stop_allow(r, !r->launch->in_place); /* the guard gives such a run its grace, within its permit */
+    e = follow(r, &report);
+    if (e == ERR_TIMEOUT && !r->launch->in_place)
+        stop_program(r);
+    stop_allow(r, e == ERR_TIMEOUT);
     if (!e && has_paused(r, &report, &e))
         return e;
     if (!e && !report.fault.err && report.status)
@@ -671,7 +687,7 @@ static enum err run_to_end(struct run *r)
         remarks_report_stderr(r);
     if (e == ERR_COMMAND || e == ERR_MEMORY || e == ERR_TIMEOUT || e == ERR_RESULT_LARGE)
         failed_files_show(r);
-    if (err_class(e) == ERR_CLASS_TRANSIENT && !overdue_s(r) && !r->task->is_damaged)
+    if (err_class(e) == ERR_CLASS_TRANSIENT && !stop_overdue_s(r) && !r->task->is_damaged)
         (void)state_save(&r->state, &(struct fault){0}); /* the next attempt resumes from this state */
     return e;
 }

@@ -100,8 +100,19 @@ void     launch_end(struct run *r);
 size_t launch_read_errors(struct run *r);
 size_t launch_read_progress(struct run *r);
 
+/* Adds output that is not the result, and may explain a failure. */
+void launch_log_output(struct run *r, const char *bytes, size_t len);
+
 /* Sets the fault of r->task. */
 enum err launch_read_report(struct run *r, struct guard_report *report) MUST_CHECK;
+
+/* ---- stop.c ---- */
+
+void    stop_allow(const struct run *r, bool is_allowed); /* tells the worker whether the run obeys stop_overdue_s */
+int64_t stop_overdue_s(const struct run *r);              /* the time limit, once the run is to end; else 0 */
+
+/* Sends SIGTERM to the program's processes, and serves them until they have ended, for at most PROGRAM_GRACE_MS. */
+void stop_program(struct run *r);
 
 /* ---- memory.c ---- */
 
@@ -136,6 +147,9 @@ void oom_victim_end(struct run *r, const struct guard_report *report);
 enum err failure_explain(struct run *r, enum err e, const char *format, ...) PRINTF_LIKE(3, 4) MUST_CHECK;
 enum err failure_of_memory(struct run *r, uint64_t bytes) MUST_CHECK;                    /* all processes had `bytes` */
 enum err failure_of_status(struct run *r, const struct guard_report *report) MUST_CHECK; /* ERR_OK for exit status 0 */
+
+/* bytes: what a kept process has answered with the error e: text for the job's output, then a NUL and its exception. */
+enum err failure_of_answer(struct run *r, enum err e, const struct buf *bytes) MUST_CHECK;
 
 /* Completes the report of a job that ended with e: adds the output if it failed, or else the calls that raised
  * or a hint. Returns e, or ERR_MEMORY if a call ran out of memory and the job can grow. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sysexits.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
@@ -77,6 +78,7 @@ static struct command as_command(const struct task *task, const struct command *
         .modules = environment->modules,
         .memory_max = environment->memory_max,
         .has_network = environment->has_network,
+        .is_retry = {[EX_TEMPFAIL] = true},
     };
 }
 
@@ -99,7 +101,8 @@ static enum err launch(struct task *task, struct job *j, const struct command *e
                               .program = path_of(&j->cached[CACHE_PROGRAMS]),
                               .packages = path_of(&j->cached[CACHE_PACKAGES]),
                               .interpreter = environment->argv[0],
-                              .folders = environment->folders};
+                              .folders = environment->folders,
+                              .writable = environment->writable};
     struct launch  launch = {
          .command = &command,
          .files = j->files,

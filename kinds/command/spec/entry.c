@@ -119,14 +119,24 @@ static enum err read_modules(const struct reader *r, const json_t *value)
     return read_names(r, value, LOWER UPPER DIGITS "_.", "modules", &r->command->modules);
 }
 
-static enum err read_folders(const struct reader *r, const json_t *value)
+static enum err read_paths(const struct reader *r, const json_t *value, char ***out)
 {
-    enum err e = read_names(r, value, NULL, "absolute paths", &r->command->folders);
+    enum err e = read_names(r, value, NULL, "absolute paths", out);
 
-    for (char **folder = r->command->folders; !e && *folder; folder++)
+    for (char **folder = *out; !e && *folder; folder++)
         if (**folder != '/' || !(*folder)[1])
             e = refuse(r, "'%.*s' is no absolute path of a folder", SHOWN_MAX, *folder);
     return e;
+}
+
+static enum err read_folders(const struct reader *r, const json_t *value)
+{
+    return read_paths(r, value, &r->command->folders);
+}
+
+static enum err read_writable(const struct reader *r, const json_t *value)
+{
+    return read_paths(r, value, &r->command->writable);
 }
 
 static enum err read_keys(const struct reader *r, const json_t *value)
@@ -372,6 +382,7 @@ static const struct field {
     {"modules", ENVIRONMENT, read_modules},
     {"keys", ENVIRONMENT | BUILDER, read_keys},
     {"folders", ENVIRONMENT | BUILDER, read_folders},
+    {"writable", ENVIRONMENT, read_writable},
     {"input", COMMAND, read_input},
     {"output", COMMAND, read_output},
     {"parameters", COMMAND, read_params},
@@ -487,6 +498,7 @@ void entry_free(struct command *c)
     strings_free(c->keys);
     strings_free(c->indexes);
     strings_free(c->folders);
+    strings_free(c->writable);
     strings_free(c->environment);
     free(c->name);
 }

@@ -40,6 +40,7 @@ struct command {
     char             **argv; /* NULL behind the last; the first is an absolute path, the others may have placeholders */
     char             **modules; /* of an environment: loaded beforehand; NULL behind the last, or NULL: none */
     char             **folders; /* of an environment: more that its programs see, read-only; the same */
+    char             **writable; /* likewise, but its programs may change them */
     char             **keys;    /* of an environment: names of the keys that may use it; the same, but NULL: all */
     char             **indexes; /* of the builder: URLs, which may hold credentials; NULL in any other entry */
     enum command_input input;

@@ -35,6 +35,7 @@
 --     errors, losses   counts so far; code, detail: of the last one; next: when a retrying job is due.
 --                   The first line of detail is the cause; a second line, if any, is the detail that clients see
 --     tail          the last lines of the program, if the last attempt ended without a result
+--     exception     in base64, what a kept process answered when that attempt failed
 --     raised, raised-cause   of a completed job: calls that raised an exception, and one of the exceptions
 --     remarks       of a completed job: JSON members such as `lost` and `stderr`, each after a comma
 --     files, files-bytes   the blob with the files that are kept beside the result. A group has the sum of the bytes
@@ -107,8 +108,8 @@
 --   environments    hash NAME -> JSON of the versions that a worker found in this environment
 --   listeners       since when a client follows events, 60 s; `events` is then a stream of the jobs' new states
 --
--- An owner's `born` may have `ended`: status, cpu, peak, said, cause and tail of an attempt without a result, or raised
--- with cause, remarks, files and peak, of one with a result.
+-- An owner's `born` may have `ended`: status, cpu, peak, said, cause, tail and exception of an attempt without a result,
+-- or raised with cause, remarks, files and peak, of one with a result.
 --
 -- job:, out:, in: and idem: expire after 60 s while the job is unconfirmed, never while it is live, and after the
 -- retention once it has ended. But idem: and work:request: outlast an unconfirmed record, whose message may still arrive.

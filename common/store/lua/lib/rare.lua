@@ -300,7 +300,10 @@ rare = function()
         local entry = string.format('%s %s %s %.0f %s %s %s %s %d %d\n', r[1] or 0, r[2] or '-', r[3] or 0, now, code,
                                     e.status or 0, e.cpu or r[4] or 0, e.peak or r[5] or 0, #detail, #output)
         call('HSET', key, 'tries', entry .. detail .. output .. first_tries(r[6] or '', TRIES_MAX - 1))
-        call('HDEL', key, 'cpu', 'peak', 'tail')
+        call('HDEL', key, 'cpu', 'peak', 'tail', 'exception')
+        if e.exception then
+            call('HSET', key, 'exception', e.exception)
+        end
         if e.tail or e.said then
             call('HSET', key, 'tail', e.tail or e.said)
         end

@@ -409,7 +409,7 @@ local function define(t, name)
             copies().keep(id, packed)
         end
         call('HDEL', key, 'finished', 'away', 'progress', 'code', 'detail', 'next', 'deadline', 'cpu-before', 'expires',
-             'tail', 'unfit', 'blocked', 'alone', 'reruns')
+             'tail', 'exception', 'unfit', 'blocked', 'alone', 'reruns')
         unfetched().withdraw(id)
         call('PERSIST', key)
         if job.idem and call('GET', 'idem:' .. job.idem) == id then

@@ -11,7 +11,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/sys/proctree.h"
+#include "kinds/command/run/guard/tree.h"
 
 #define CHECK_MS 10
 #define READ_BYTES (64 * 1024)
@@ -28,11 +28,7 @@ static void terminate_all(pid_t group)
     struct buf pids = {0};
     int        pid;
 
-    proctree_children(&pids, getpid());
-    for (size_t at = 0; at < pids.len; at += sizeof pid) {
-        memcpy(&pid, pids.data + at, sizeof pid);
-        proctree_children(&pids, pid);
-    }
+    tree_list_below(&pids, getpid());
     terminate(-group);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
         memcpy(&pid, pids.data + at, sizeof pid);

@@ -746,6 +746,16 @@ void guard_kill_program(const struct guard *g, const struct sandbox *sandbox, co
         tree_kill_below(g->pid);
 }
 
+struct buf guard_list_program(const struct guard *g, const struct sandbox *sandbox, const struct warm *warm)
+{
+    struct buf pids = {};
+
+    if (warm)
+        tree_list_below(&pids, warm->pid);
+    tree_list_below(&pids, sandbox_has_namespaces(sandbox) ? first_child(g->pid) : g->pid);
+    return pids;
+}
+
 void guard_end(struct guard *g, struct folder *folder)
 {
     int   status = 0;

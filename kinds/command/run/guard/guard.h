@@ -81,6 +81,9 @@ void guard_finish(const struct guard *g);
  * sandbox, warm: as in its order. */
 void guard_kill_program(const struct guard *g, const struct sandbox *sandbox, const struct warm *warm);
 
+/* Returns the ids of those processes, as int; owned. */
+struct buf guard_list_program(const struct guard *g, const struct sandbox *sandbox, const struct warm *warm);
+
 /* Ends whatever still runs, and waits for it; the folder is gone then. */
 void guard_end(struct guard *g, struct folder *folder);
 

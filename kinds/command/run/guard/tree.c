@@ -22,16 +22,22 @@ void tree_adopt(void)
     proctree_search_below_hidden(); /* with hidepid, an executor does not see its own guard */
 }
 
+static int pid_at(const struct buf *pids, size_t at)
+{
+    int pid;
+
+    memcpy(&pid, pids->data + at, sizeof pid);
+    return pid;
+}
+
 void tree_kill_below(pid_t parent)
 {
     struct buf pids = {0};
-    int        pid;
 
     proctree_children(&pids, parent);
-    for (size_t at = 0; at < pids.len; at += sizeof pid) {
-        memcpy(&pid, pids.data + at, sizeof pid);
-        kill(pid, SIGKILL);
-        proctree_children(&pids, pid);
+    for (size_t at = 0; at < pids.len; at += sizeof(int)) {
+        kill(pid_at(&pids, at), SIGKILL);
+        proctree_children(&pids, pid_at(&pids, at));
     }
     buf_free(&pids);
 }
@@ -53,4 +59,30 @@ void tree_kill(void)
             return;
         nanosleep(&moment, NULL); /* they are on their way out */
     }
+}
+
+void tree_list_below(struct buf *pids, pid_t parent)
+{
+    size_t at = pids->len;
+
+    if (parent)
+        proctree_children(pids, parent);
+    for (; at < pids->len; at += sizeof(int))
+        proctree_children(pids, pid_at(pids, at));
+}
+
+void tree_terminate(const struct buf *pids)
+{
+    for (size_t at = 0; at < pids->len; at += sizeof(int)) {
+        kill(pid_at(pids, at), SIGTERM);
+        kill(pid_at(pids, at), SIGCONT); /* a stopped process runs no handler */
+    }
+}
+
+bool tree_has_live(const struct buf *pids)
+{
+    for (size_t at = 0; at < pids->len; at += sizeof(int))
+        if (!proctree_is_ending(pid_at(pids, at)))
+            return true;
+    return false;
 }

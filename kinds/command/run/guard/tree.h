@@ -5,6 +5,8 @@
 
 #include <sys/types.h>
 
+#include "common/buf.h"
+
 /* Makes this process the one that orphaned descendants fall to (a child subreaper), in whatever session they are. */
 void tree_adopt(void);
 
@@ -13,5 +15,11 @@ void tree_kill(void);
 
 /* One round of that for the descendants of any process, without waiting. It may miss one whose parent just ends. */
 void tree_kill_below(pid_t parent);
+
+/* Appends the ids of all descendants, as int, parents first. parent 0: none. */
+void tree_list_below(struct buf *pids, pid_t parent);
+
+void tree_terminate(const struct buf *pids); /* sends SIGTERM */
+bool tree_has_live(const struct buf *pids);  /* zombies do not count */
 
 #endif

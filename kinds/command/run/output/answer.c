@@ -8,6 +8,7 @@
 #include "kinds/command/run/output/tail.h"
 
 #define DIGITS_MAX 18
+#define FAILURE_MAX (256 * 1024)
 
 static enum err refuse_line(const struct answer *a)
 {
@@ -17,8 +18,8 @@ static enum err refuse_line(const struct answer *a)
     tail_add(&line, a->line, a->line_len);
     tail_print(&line, shown);
     return fault_set(&a->outlet.task->why, ERR_COMMAND,
-                     "the program broke the protocol of process=: its answer must begin with the line 'LENGTH' or "
-                     "'LENGTH last', not '%.100s'",
+                     "the program broke the protocol of process=: its answer must begin with the line 'LENGTH', "
+                     "'LENGTH last', or up to 256 KiB with 'LENGTH failed' or 'LENGTH again', not '%.100s'",
                      shown);
 }
 
@@ -26,14 +27,18 @@ static enum err read_line(struct answer *a)
 {
     struct task *task = a->outlet.task;
     size_t       digits = strspn(a->line, "0123456789");
+    const char  *word = a->line + digits;
 
-    a->is_last = strcmp(a->line + digits, " last\n") == 0;
-    if (!digits || digits > DIGITS_MAX || (!a->is_last && a->line[digits] != '\n'))
+    a->error = !strcmp(word, " failed\n") ? ERR_COMMAND : !strcmp(word, " again\n") ? ERR_COMMAND_AGAIN : ERR_OK;
+    a->is_last = a->error || !strcmp(word, " last\n");
+    a->length = strtoull(a->line, NULL, 10);
+    if (!digits || digits > DIGITS_MAX || (!a->is_last && *word != '\n') || (a->error && a->length > FAILURE_MAX))
         return refuse_line(a);
     a->has_length = true;
-    a->length = strtoull(a->line, NULL, 10);
-    return outlet_check_size(task, a->length);
+    return a->error ? ERR_OK : outlet_check_size(task, a->length);
 }
+
+static uint64_t received(const struct answer *a) { return a->outlet.len + a->failure.len; }
 
 enum err answer_add(struct answer *a, const char *bytes, size_t len)
 {
@@ -46,12 +51,15 @@ enum err answer_add(struct answer *a, const char *bytes, size_t len)
     }
     if (e || !len)
         return e;
-    if (len > a->length - a->outlet.len)
+    if (len > a->length - received(a))
         return fault_set(&a->outlet.task->why, ERR_COMMAND,
                          "the program broke the protocol of process=: it sent more than the %llu bytes that it had "
                          "announced",
                          (unsigned long long)a->length);
-    return outlet_write(&a->outlet, bytes, len);
+    if (!a->error)
+        return outlet_write(&a->outlet, bytes, len);
+    buf_append(&a->failure, bytes, len);
+    return ERR_OK;
 }
 
-bool answer_is_complete(const struct answer *a) { return a->has_length && a->outlet.len == a->length; }
+bool answer_is_complete(const struct answer *a) { return a->has_length && received(a) == a->length; }

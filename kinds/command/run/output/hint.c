@@ -19,13 +19,15 @@
 #define READ_ONLY "[Rr]ead-only file system"
 /* Also in the words of Open MPI, R and node. */
 #define NO_SOCKET "[Ss]ocket.*" DENIED "|socket\\(\\) failed with errno=13|server socket failed|(listen|connect) EACCES"
+/* Of libpq, MySQL's clients, requests, urllib and httpx. */
+#define NO_SERVER "connection is bad|connection to server|Can't connect to|Failed to establish|urlopen error|ConnectError"
 
 #define CLOSED_TMP                                                                                                     \
     "/tmp and /dev/shm are closed on this worker (Landlock). Use $TMPDIR for scratch files, and relative paths for "   \
     "results"
 #define OWN_FILES                                                                                                      \
     "a job sees only its own and the system's files. For input use --with or the environment's \"folders\"; for "      \
-    "output, relative paths"
+    "output, relative paths or `up --folder`"
 
 enum {
     IN_PLACE = 1, /* a run in place has no such limit */
@@ -46,8 +48,8 @@ static const struct {
      "the start method forkserver needs a socket, which jobs may not open. Use multiprocessing.get_context(\"fork\")"},
     {NO_UNIX_SOCKETS, IN_PLACE | ANY_END, "multiprocessing/managers\\.py.*(EOFError|" DENIED ")",
      "multiprocessing.Manager needs a socket, which jobs may not open. Pool, Queue, Value and Array work"},
-    {NO_NETWORK, IN_PLACE | ANY_END, NO_SOCKET "|name resolution|Could not resolve|UnknownHost|EAI_AGAIN",
-     "jobs have no network, not even loopback, unless the operator sets \"network\": true"},
+    {NO_NETWORK, IN_PLACE | ANY_END, NO_SOCKET "|name resolution|Could not resolve|UnknownHost|EAI_AGAIN|" NO_SERVER,
+     "jobs have no network, not even loopback, without `up --network` or the environment's \"network\": true"},
     {LANDLOCK, IN_PLACE | ANY_END, ABOUT(DENIED, "/(tmp|dev/shm)/[^/|]*( |'|:|$)"), CLOSED_TMP},
     {LANDLOCK, IN_PLACE, ABOUT(DENIED, "/proc/") "|psutil\\.AccessDenied|uv_resident_set_memory|mount -t proc",
      "the processes in /proc are closed on this worker (Landlock). Workers with namespaces show a job its own"},

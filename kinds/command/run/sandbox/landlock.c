@@ -82,6 +82,7 @@ static enum err allow_all(int ruleset, const struct sandbox *box, uint64_t every
                  {packages, READ},
                  {(const char *const *)box->installation, READ},
                  {(const char *const *)box->folders, READ},
+                 {(const char *const *)box->writable, everything},
                  {sandbox_devices, DEVICE}};
     enum err e = allow(ruleset, box->folder->path, everything, why);
 

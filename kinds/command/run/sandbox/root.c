@@ -123,7 +123,7 @@ static void expose_links(const char *from, bool is_in_tmp)
 /* Exposes the interpreter and box->folders. Paths below /tmp need a second call, once /tmp is mounted. */
 static enum err expose_extras(const struct sandbox *box, bool is_in_tmp, struct fault *why)
 {
-    char *const *const lists[] = {box->installation, box->folders};
+    char *const *const lists[] = {box->installation, box->folders, box->writable};
     enum err           e = ERR_OK;
 
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
@@ -198,6 +198,21 @@ static enum err make_writable(const struct sandbox *box, struct fault *why)
     return ERR_OK;
 }
 
+/* Call it after expose_extras, which makes the mount points. A missing folder is an error: the program could create it
+ * in its own /tmp, and lose what it writes there. */
+static enum err open_writable(const struct sandbox *box, struct fault *why)
+{
+    char real[PATH_MAX];
+
+    for (char *const *path = box->writable; path && *path; path++) {
+        if (!realpath(*path, real))
+            return sandbox_refuse(why, "opening the writable folder", *path);
+        if (bind_over(real, real, why))
+            return why->err;
+    }
+    return ERR_OK;
+}
+
 static enum err make_read_only(struct fault *why)
 {
     static const char *const mount_points[] = {SANDBOX_HOME, "/tmp", "/dev/shm", "/proc"};
@@ -222,7 +237,8 @@ enum err root_build(const struct sandbox *box, struct fault *why)
 
 enum err root_enter(const struct sandbox *box, struct fault *why)
 {
-    if (make_writable(box, why) || expose_extras(box, true, why) || expose_data(box->data, why))
+    if (make_writable(box, why) || expose_extras(box, true, why) || open_writable(box, why) ||
+        expose_data(box->data, why))
         return why->err;
     /* /proc is read-only because root can write to /proc/sys without capabilities. If parts of the host's /proc are
      * masked, as in a container, the kernel refuses the mount and the sandbox has no /proc. The worker has warned of
@@ -270,6 +286,8 @@ void root_describe(const struct sandbox *box, struct buf *out)
     for (char *const *path = box->installation; path && *path; path++)
         describe_with_links(*path, out);
     for (char *const *folder = box->folders; folder && *folder; folder++)
+        describe_with_links(*folder, out);
+    for (char *const *folder = box->writable; folder && *folder; folder++)
         describe_with_links(*folder, out);
     if (box->packages) {
         buf_text(out, "packages");

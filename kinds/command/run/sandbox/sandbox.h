@@ -34,6 +34,7 @@ struct sandbox {
     struct data_view    *data;        /* shown read-only in SANDBOX_WORK; NULL: none */
     const char          *interpreter; /* absolute path */
     char *const         *folders;     /* more absolute paths to show read-only; NULL-terminated, or NULL */
+    char *const         *writable;    /* the same for folders that the program may change */
     uint64_t             memory_max;  /* size of /dev/shm in bytes, whose files count for no process; > 0 */
     int                  shm_socket;  /* init sends a descriptor of /dev/shm here, which outlasts it; -1: none */
 

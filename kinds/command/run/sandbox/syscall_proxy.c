@@ -22,6 +22,7 @@
 
 #include "common/str.h"
 #include "common/sys/compat_seccomp.h"
+#include "common/sys/paths.h"
 #include "common/sys/reap.h"
 #include "kinds/command/run/files/shared.h"
 #include "kinds/command/run/sandbox/descriptors.h"
@@ -100,13 +101,17 @@ static int open_target(const struct call *c, struct target t)
     return result_of(open(path, O_PATH | O_CLOEXEC | (*given && (t.flags & AT_SYMLINK_NOFOLLOW) ? O_NOFOLLOW : 0)));
 }
 
-/* Checking the path is enough: Landlock lets no outside file be linked or moved into the private folder. */
-static bool is_in_home(const struct syscall_proxy *p, const char *link)
+/* Checking the path is enough: Landlock lets no outside file be linked or moved into these folders. */
+static bool may_change(const struct syscall_proxy *p, const char *link)
 {
-    char   path[PATH_MAX] = "";
-    size_t len = strlen(p->home);
+    char path[PATH_MAX] = "", real[PATH_MAX];
 
-    return readlink(link, path, sizeof path - 1) > 0 && strncmp(path, p->home, len) == 0 && path[len] == '/';
+    if (readlink(link, path, sizeof path - 1) < 1)
+        return false;
+    for (char *const *folder = p->writable; folder && *folder; folder++)
+        if (realpath(*folder, real) && paths_is_within(real, path) && strcmp(real, path) != 0)
+            return true;
+    return paths_is_within(p->home, path) && strcmp(p->home, path) != 0;
 }
 
 /* Data is in the private folder too, as hard links into the host's cache. Its mode does not stop us if we are root. */
@@ -144,7 +149,7 @@ static int change_file(const struct call *c, struct target target, struct change
     if (fd < 0)
         return fd;
     snprintf(link, sizeof link, SELF "fd/%d", fd);
-    result = is_in_home(c->proxy, link) && !is_data(fd) ? apply(c, link, change) : change.outside;
+    result = may_change(c->proxy, link) && !is_data(fd) ? apply(c, link, change) : change.outside;
     close(fd);
     return result;
 }

@@ -24,6 +24,8 @@ struct syscall_proxy {
     int   program_end;  /* the other end of that socket, for walls.h */
     int   shm;
     char *home;         /* owned: real path of the private folder */
+
+    char *const *writable; /* borrowed: as in struct sandbox */
     pid_t ancestors[2]; /* set by the caller: the job's processes descend from these; 0: none */
 };
 #define SYSCALL_PROXY_NONE ((struct syscall_proxy){.fd = -1, .program_end = -1, .shm = -1})

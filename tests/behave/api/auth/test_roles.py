@@ -42,6 +42,7 @@ CALLS = {  # (method, path): access letters, the type of "{id}", query, body
     ("GET", "/workers/{id}/drain"): (WATCH, "worker"),
     ("GET", "/jobs/{id}/result"): (SEE, "job"),
     ("GET", "/jobs/{id}/files"): (SEE, "job"),
+    ("GET", "/jobs/{id}/exception"): (SEE, "job"),
     ("GET", "/jobs/{id}/output"): (SEE, "job"),
     ("GET", "/jobs/{id}/why"): (SEE, "job"),
     ("GET", "/jobs/{id}/states"): (SEE, "job"),

@@ -511,6 +511,11 @@ def program_calls(client):
     client("GET", "/jobs/{id}/files", 400, writer, "no_such=1")
     for status, job in (404, NO_ID), (409, first["id"]), (410, echoed):
         client("GET", "/jobs/{id}/files", status, job)
+    line = "printf+'3+failed%5Cna%5C0b'>%264;sleep+99"
+    failed = client.end(client.submit("/jobs/run", f"process=p&arg=sh&arg=-c&arg={line}"))
+    assert client("GET", "/jobs/{id}/exception", 200, failed).content == b"b"
+    for status, job, query in (400, failed, "no_such=1"), (404, NO_ID, ""), (409, writer, ""):
+        client("GET", "/jobs/{id}/exception", status, job, query)
     assert client("GET", "/jobs", 200, query="raised=1").json()["jobs"][0]["raised"]["calls"] == 2
     assert client("GET", "/jobs/counts", 200, query="cause=sh+exited+with+status+1").json()["causes"][0]["labels"]
     for line in client("GET", "/groups/{id}/results", 200, group).text.splitlines():
