@@ -114,6 +114,8 @@ static const struct option up_options[] = {
     {"new-token", 0, OPTION_FLAG, NULL, "with --share, replace the token and all its secrets", 0, 0, NULL},
     {"one-owner", 0, OPTION_FLAG, NULL, ONE_OWNER_HELP, 0, 0, NULL},
     {"in-place", 0, OPTION_FLAG, NULL, IN_PLACE_HELP, 0, 0, NULL},
+    {"network", 0, OPTION_FLAG, NULL, "your programs and functions may use the network", 0, 0, NULL},
+    {"folder", 0, OPTION_FILES, "DIR", "they may read and change this folder; may be repeated", 0, 0, NULL},
     {0},
 };
 

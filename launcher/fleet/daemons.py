@@ -57,7 +57,8 @@ class Daemons:
                 self.certificates = FleetCertificates(self._folder, share.certificate_names([self._host, *others]))
                 env["MILLRACE_TLS_CERT_FILE"], env["MILLRACE_TLS_KEY_FILE"] = self.certificates.gateway[:2]
             program_access.forget_shared(self._options.port, os.environ)
-            self._offered = program_access.settings(self._folder, self._options.port, os.environ)
+            self._offered = program_access.settings(self._folder, self._options.port, os.environ,
+                                                    self._options.environments)
             own_keys = [secrets.token_hex(32)] if buckets.is_blob_store(env) else []
         env.update(self._offered)
         has_flag = self._options.in_place

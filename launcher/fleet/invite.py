@@ -11,7 +11,7 @@ import secrets
 from pathlib import Path
 
 from fleet import flags, last_start, layout, modes
-from fleet.access import exposure, invitations
+from fleet.access import exposure, invitations, opening
 from fleet.access.invitations import Guest
 from fleet.access.key_check import KeyCheck
 from fleet.access.program_access import write_private
@@ -102,6 +102,9 @@ def _invite(folder: Folder, token: Token, name: str, env: str | None) -> None:
         raise Refused(f"{reason}; choose another name")
     if unknown := [one for one in wanted if one not in token.environments]:
         raise Refused(f"the fleet has no environment {unknown[0]!r}; it has {', '.join(token.environments) or 'none'}")
+    if opened := [one for one in wanted if one + opening.CLOSED in token.environments]:
+        raise Refused(f"{opened[0]} has the network or folders of `up`, which are the owner's alone; {name} gets "
+                      f"{opened[0]}{opening.CLOSED} without --env")
     exposure.refuse_readable({path: "run this command in another folder"}, token.environments)
     check, before = _key_check(folder, token), invitations.read(folder)
     if not check.host:

@@ -81,12 +81,16 @@ def _restoring_line(last: Start, options: argparse.Namespace) -> str:
 def _word(name: str, value: str) -> str:
     if not name.startswith("--"):
         return f"{name}={shlex.quote(value)}"
+    if name == "--folder":
+        return " ".join(f"{name} {shlex.quote(folder)}" for folder in value.split("\0"))
     return f"{name}{'=' if name == '--share' else ' '}{shlex.quote(value)}" if value else name
 
 
 def _flag_value(name: str, value: Any) -> str:
     if name == "workers":
         return "..".join(map(str, dict.fromkeys(value)))
+    if name == "folder":
+        return "\0".join(value)
     if name == "share":
         return ",".join(value)
     if name == "memory":

@@ -107,11 +107,11 @@ class Supervisor:
             layout.program(program)
         port = self._options.port
         if self._options.share is not None:
-            self._share = share.Share(self._folder, self._options.share, port)
+            self._share = share.Share(self._folder, self._options.share, port, self._options.environments)
             self._options.port = self._share.port
             return
         listening.refuse_unprotected(self._is_secure)
-        share.refuse_readable_unshared(self._folder, port)
+        share.refuse_readable_unshared(self._folder, port, self._options.environments)
         if port == 0:
             self._options.port = free_port()
         elif not process.port_is_free(port, os.environ.get("MILLRACE_LISTEN", "127.0.0.1")):

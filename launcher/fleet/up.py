@@ -7,9 +7,10 @@ import os
 import signal
 import sys
 from collections.abc import Callable
+from typing import Any
 
 from fleet import flags, last_start, layout, machine, offers, pools, process, sandbox
-from fleet.access import in_place, program_access, share
+from fleet.access import in_place, opening, program_access, share
 from fleet.folder import Folder, Refused
 from fleet.scaler import STABILISATION_SECONDS
 from fleet.supervisor import Supervisor
@@ -36,12 +37,14 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
     share.add_arguments(up)
     sandbox.add_argument(up)
     in_place.add_argument(up)
+    opening.add_arguments(up)
     up.set_defaults(run=_up)
 
 
 def _up(options: argparse.Namespace) -> int:
     options.data = os.path.abspath(options.data)
     options.start = last_start.of(options)
+    options.environments = _environments(options)
     pools.declare(options)
     options.workers = options.workers or (1, machine.cpus() if layout.IS_RUN_SCRIPT else 1)
     options.slots = DEFAULT_SLOTS if options.slots is None else options.slots
@@ -59,6 +62,14 @@ def _up(options: argparse.Namespace) -> int:
 
     _supervise(options, tell)
     return 0
+
+
+def _environments(options: argparse.Namespace) -> dict[str, dict[str, Any]]:
+    """Those that `up` lists itself."""
+    is_shared, has_own_list = options.share is not None, program_access.ENVIRONMENTS in os.environ
+    is_listing = not has_own_list and (is_shared or program_access.is_automatic(os.environ))
+    added = opening.fields(options, is_listing)
+    return opening.apply(program_access.entries(os.environ), added, is_shared) if is_listing else {}
 
 
 def _worker_size(options: argparse.Namespace) -> dict[str, str]:

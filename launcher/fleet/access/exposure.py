@@ -14,10 +14,11 @@ from fleet.access.token_file import Entries
 from fleet.folder import Refused
 
 
-def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:
-    """secrets: for each path, which need not exist yet, the remedy."""
+def refuse_readable(secrets: Mapping[str, str], environments: Entries, *data: str) -> None:
+    """secrets: for each path, which need not exist yet, the remedy. data: the fleet's folder, if it is here."""
     if not environments:
         return
+    _refuse_writable(environments, [*data, layout.PROGRAMS, os.path.dirname(layout.__file__), layout.PYTHON_CLIENT])
     readable = [path for path in _readable(environments) if os.path.exists(path)]
     for secret, remedy in secrets.items():
         real = Path(os.path.realpath(secret))
@@ -26,6 +27,18 @@ def refuse_readable(secrets: Mapping[str, str], environments: Entries) -> None:
                 raise Refused(f"sent programs could read the fleet's secrets in {real}: their sandbox shows {place}, "
                               f"as part of the system, of an interpreter or of an environment's folders; {remedy}, or "
                               "take that folder out of the environment")
+
+
+def _refuse_writable(environments: Entries, own: list[str]) -> None:
+    """An interpreter counts as the fleet's own, because a warm one runs outside the sandbox."""
+    folders = [Path(os.path.realpath(path)) for entry in environments.values() for path in entry.get("writable", [])]
+    shown = _readable({name: {"interpreter": entry["interpreter"]} for name, entry in environments.items()
+                       if "interpreter" in entry}) if folders else []
+    for folder in folders:
+        for place in (Path(os.path.realpath(path)) for path in (*own, *shown) if path):
+            if place.is_relative_to(folder) or folder.is_relative_to(place):
+                raise Refused(f"sent programs could change the fleet's data or programs in {place}, because {folder} "
+                              "is writable; name a folder that has only their own data")
 
 
 def readable_in_home(environments: Entries) -> list[str]:
@@ -49,7 +62,7 @@ def _readable(environments: Entries) -> list[str]:
         raise Refused(f"{executor} --readable has failed: {done.stderr.decode(errors='replace').strip()}")
     paths = os.fsdecode(done.stdout).split("\0")
     for entry in environments.values():
-        paths += map(str, entry.get("folders", []))
+        paths += map(str, entry.get("folders", []) + entry.get("writable", []))
         if "/bin/uv" in entry.get("uv", ""):  # as in kinds/command/run/build.c
             paths.append(entry["uv"].partition("/bin/uv")[0] + "/lib")
     return paths

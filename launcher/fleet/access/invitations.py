@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from fleet import layout
-from fleet.access import token_file
+from fleet.access import opening, token_file
 from fleet.access.builder import PLAIN_INDEX
 from fleet.access.program_access import ENVIRONMENTS, SENDER, write_private
 from fleet.access.token_file import Token
@@ -75,6 +75,7 @@ class GuestKeys:
     def __init__(self, folder: Folder) -> None:
         self._folder, self._token = folder, token_of(folder)
         found = {} if ENVIRONMENTS in os.environ else self._token.environments  # an own list has its own "keys"
+        self._of_owner = {name for name, entry in found.items() if opening.is_open(entry)}
         self._granted = [name for name, entry in found.items()
                          if all(map(PLAIN_INDEX.fullmatch, entry.get("indexes", ())))]
 
@@ -88,7 +89,8 @@ class GuestKeys:
             if reason := conflict(name, self._token, key_file):
                 notify(f"warning: the invitation of {name} is suspended: {reason}")
                 continue
-            granted = ",".join(filter(None, [*self._granted, guest.environments]))
+            granted = ",".join(one for one in [*self._granted, *guest.environments.split(",")]
+                               if one and one not in self._of_owner)
             digest = hashlib.sha256(guest.key.encode()).hexdigest()
             text += f"{name}:{digest}:submit:commands=none{granted and ':environments='}{granted}{MARK}\n"
         return text

@@ -12,7 +12,7 @@ from fleet.access.token_file import Entries
 from fleet.folder import Refused
 
 ENVIRONMENTS, COMMANDS = program_access.ENVIRONMENTS, "MILLRACE_COMMANDS_FILE"
-FIELDS = {"interpreter": str, "uv": str, "folders": list}  # those that are used before a daemon checks the list
+FIELDS = {"interpreter": str, "uv": str, "folders": list, "writable": list}  # used before a daemon checks them
 VERSION = "import os, sys; print('%d.%d on %s' % (sys.version_info[:2] + os.uname()[4:]))"
 
 

@@ -2,7 +2,7 @@
 """Lets the user who starts a local fleet, and no other user, send programs to it.
 
     DIR/environments.json            the Python interpreters of this machine, and a builder if it has uv
-    DIR/program-keys                 the checksum of a key that is generated for this run
+    DIR/program-key, program-keys    a key, which stays so that running clients outlast a restart, and its checksum
     ~/.config/millrace/PORT.key      the key, readable only by this user; the clients look for it there
     ~/.config/millrace/PORT.pem      likewise the authority of a shared fleet, for which share.py has these written
 
@@ -28,6 +28,7 @@ ENVIRONMENTS = "MILLRACE_ENVIRONMENTS_FILE"
 MODULES = ("numpy", "cloudpickle")  # preloaded for function calls, if they are installed
 SENDER = "local"  # with only one sender, programs also run on a host with neither namespaces nor Landlock
 OWNER_RIGHTS = ":admin:idempotency=shared"  # the owner also calls without a key, and must find the same jobs both ways
+OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 PROBE_SECONDS = 20
 PROBE = ("import importlib.util, json, sys; "
          "print(json.dumps([sys.executable, [name for name in sys.argv[1:] if importlib.util.find_spec(name)]]))")
@@ -39,12 +40,19 @@ def is_automatic(environ: Mapping[str, str]) -> bool:
     return not any(name in environ for name in overrides) and listen in ("127.0.0.1", "::1", "localhost")
 
 
-def settings(folder: Folder, port: int, environ: Mapping[str, str]) -> dict[str, str]:
-    """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically."""
+def kept_key(path: str) -> str:
+    """Returns the key in this file, or else a new one, which it writes there."""
+    key = not disk.is_blank(path) and Path(path).read_text("ascii").strip() or OWNER_PREFIX + secrets.token_hex(32)
+    write_private(path, key + "\n")
+    return key
+
+
+def settings(folder: Folder, port: int, environ: Mapping[str, str], found: Mapping[str, object]) -> dict[str, str]:
+    """Writes the files and returns the daemons' settings for them, or {} if access is not set up automatically.
+    found: the entries, unless the user has a list."""
     if not is_automatic(environ):
         return {}
-    own_list, key = environ.get(ENVIRONMENTS, "").strip(), secrets.token_hex(32)
-    found = {} if ENVIRONMENTS in environ else entries(environ)
+    own_list, key = environ.get(ENVIRONMENTS, "").strip(), kept_key(folder.file("program-key"))
     if not (own_list or found) or not offer_key(port, environ, key):
         return {}  # the fleet runs without sent programs
     write_private(folder.file("program-keys"), f"{SENDER}:{hashlib.sha256(key.encode()).hexdigest()}{OWNER_RIGHTS}\n")

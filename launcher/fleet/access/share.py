@@ -16,14 +16,13 @@ import hmac
 import ipaddress
 import os
 import re
-import secrets
 import shlex
 import socket
 import struct
 from pathlib import Path
 from typing import NamedTuple
 
-from fleet import disk, layout, process
+from fleet import layout, process
 from fleet.access import authority, exposure, in_place, listening, lists, program_access, token_file
 from fleet.access.program_access import write_private
 from fleet.access.token_file import Token, ports_of
@@ -48,9 +47,8 @@ FLEET_WIDE = [f"MILLRACE_{name}" for name in (
     "PACKAGES_FILES_MAX", "OUTPUT_MAX", "OUTPUT_LIVE_MAX", "LEASE_SECONDS", "BACKOFF_BASE_SECONDS",
     "BACKOFF_CAP_SECONDS", "UNFIT_SECONDS", "MEMORY_MAX", "POOLS", "DURABILITY", "IN_PLACE_OWNER",
     "IN_PLACE_LEASE_SECONDS")]
-SECRETS = ("invitations", "password", "owner-key", "curlrc", "worker-key", "tls/authority.pem",
+SECRETS = ("invitations", "password", "owner-key", "program-key", "curlrc", "worker-key", "tls/authority.pem",
            "redis/password.conf", "rabbitmq/.erlang.cookie", "token")
-OWNER_PREFIX = "millrace-owner-"  # the clients recognise it, as they do a token
 HOST_NAME = re.compile(r"\w[\w-]{0,62}(\.[\w-]{1,63})*", re.ASCII)
 ALL_IPV4, ALL = "0.0.0.0", "::"  # noqa: S104 - the purpose of --share
 RECENT_ADDRESSES_MAX = 16
@@ -126,20 +124,21 @@ def _secret_places(folder: Folder, port: int | None) -> dict[str, str]:
 
 
 def refuse_readable(folder: Folder, port: int, environments: token_file.Entries) -> None:
-    exposure.refuse_readable(_secret_places(folder, port), environments)
+    exposure.refuse_readable(_secret_places(folder, port), environments, folder.path)
 
 
-def refuse_readable_unshared(folder: Folder, port: int) -> None:
-    """For the user's own list of environments."""
+def refuse_readable_unshared(folder: Folder, port: int, found: token_file.Entries) -> None:
+    """For the user's own list of environments, or else the entries that were found, if they have a writable folder."""
     places = _secret_places(folder, port if program_access.is_automatic(os.environ) else None)
     places |= {path: remedy for path, remedy in in_place.secret_places().items() if os.path.exists(path)}
-    exposure.refuse_readable(places, lists.read(lists.ENVIRONMENTS, os.environ))
+    opened = {name: entry for name, entry in found.items() if "writable" in entry}
+    exposure.refuse_readable(places, lists.read(lists.ENVIRONMENTS, os.environ) or opened, folder.path)
 
 
 class Share:
     """1. The constructor refuses what cannot work. 2. `listeners`, for the servers. 3. `publish`, once they run."""
 
-    def __init__(self, folder: Folder, hosts: list[str], port: int) -> None:
+    def __init__(self, folder: Folder, hosts: list[str], port: int, found: token_file.Entries) -> None:
         for name, reason in CONFLICTS.items():
             if os.environ.get(name, "").strip() not in ("", "0"):
                 raise Refused(f"--share does not work with {name}: {reason}. Unset it, or set up the machines as in "
@@ -155,8 +154,7 @@ class Share:
         self._hosts = hosts or self._own
         self.port = folder.state["shared_port"] = self._choose_port(port)
         self._commands = lists.read(lists.COMMANDS, os.environ)
-        self._environments = (lists.read(lists.ENVIRONMENTS, os.environ) if lists.ENVIRONMENTS in os.environ
-                              else program_access.entries(os.environ))
+        self._environments = lists.read(lists.ENVIRONMENTS, os.environ) or found
         refuse_readable(folder, self.port, self._environments)
         in_place.refuse_readable(self._environments)
 
@@ -191,10 +189,7 @@ class Share:
     def publish(self) -> dict[str, str]:
         """Writes the token and the owner's files. Returns the daemons' settings."""
         file, certificate = self._folder.file, self.certificates.gateway
-        kept = Path(file("owner-key"))
-        self.owner_key = (not disk.is_blank(kept) and kept.read_text("ascii").strip()
-                          or OWNER_PREFIX + secrets.token_hex(32))
-        write_private(str(kept), self.owner_key + "\n")
+        self.owner_key = program_access.kept_key(file("owner-key"))
         write_private(file("token"), self._token)
         write_private(file("curlrc"), f'header = "Authorization: Bearer {self.owner_key}"\n'
                                       f'cacert = "{certificate.authority}"\nnoproxy = "*"\n')

@@ -30,6 +30,8 @@ def environments_here(token: Token, warn: Warn) -> Entries:
                 found[name] = adapted
             else:
                 warn("building packages from requirements is left to other workers: uv is missing, also on PATH")
+        elif missing := [folder for folder in entry.get("writable", ()) if not os.path.isdir(folder)]:
+            warn(f"the environment {name} is left to other workers: its writable folder {missing[0]} is missing")
         elif path := _find_python(entry["interpreter"]) if token.pythons[name] else _find(entry["interpreter"]):
             found[name] = {**entry, "interpreter": path}
             if path != entry["interpreter"]:
