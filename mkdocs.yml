@@ -30,6 +30,7 @@ nav:
       - Python and HTTP:
           - guide/python.md
           - guide/web.md
+          - guide/django.md
           - guide/python-libraries.md
           - guide/http.md
           - guide/callbacks.md
