@@ -225,7 +225,8 @@ CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], li
     ("Python", at_once, ["flake8", "--max-line-length=120", "--per-file-ignores=tests/*:F811"]),
     ("typed Python", by_folder, [
         "mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--follow-imports=silent",
-        "--disable-error-code=import", "--scripts-are-modules", f"--cache-dir={CACHE}/mypy"]),
+        "--disable-error-code=import", "--enable-incomplete-feature=Unpack", "--scripts-are-modules",
+        f"--cache-dir={CACHE}/mypy"]),
     ("page", whole_page, [f"{ROOT}/tools/lint_page.sh"]),
     ("YAML", at_once, ["yamllint", "--format=parsable", "-d", "{extends: relaxed, rules: {line-length: disable}}"]),
 ]

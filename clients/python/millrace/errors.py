@@ -77,7 +77,8 @@ class Refused(MillraceError):
         return cls(status, code, detail, problem.get("subject") or next(old, None))
 
     def __str__(self) -> str:
-        text, advice = printable(f"{self.status} {self.code}: {self.detail}"), ADVICE.get(self.code)
+        text = printable(f"{self.status} {self.code}: {self.detail}")
+        advice = None if "is stopping" in self.detail else ADVICE.get(self.code)
         return f"{text.removesuffix('.')}. {advice}" if advice else text
 
 

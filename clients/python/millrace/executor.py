@@ -12,45 +12,42 @@ import sys
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 from itertools import islice, product, repeat
 from pathlib import Path
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, NoReturn, ParamSpec, Self, TypeVar, Unpack, cast, overload
 
+from . import rebuild, spawn_options
 from ._executor import dask
 from ._executor.backlog import Task
-from ._executor.delivery import Delivery, Options
+from ._executor.delivery import Options
 from ._executor.dispatcher import Dispatcher, is_ctrl_c
-from ._executor.named_sending import Sender
-from ._executor.slots import Slots
-from ._executor.spawning import Spawner, refuse_import_on_worker
-from ._http.patience import WAITING_SECONDS
+from ._http.patience import WAITING_SECONDS, bounded
 from ._pickles.records import Call, Series
-from ._program import requirements
+from ._program import imported, requirements
 from ._program.variables import Variables
 from .client import Client
 from .durations import Duration, seconds_of
-from .errors import OutageTimeout, Refused
+from .errors import MillraceError
 from .futures import Future
-from .group import Group
+from .inline import INLINE, InlineCalls
 from .named import NamedMap
-from .named_ends import WAIT_SECONDS
-from .progress import Progress, check_tqdm
-from .spawned import SpawnedCall, SpawnOptions, find_call, in_thread
+from .session import Session
+from .spawn_options import Errors, SpawnOptions, errors_of
+from .spawned import FleetCalls, SpawnedCall, in_thread
 
+P = ParamSpec("P")
 T = TypeVar("T")
-
-_fork_lock = threading.RLock()  # the threads of a child connect only once
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=lambda: globals().update(_fork_lock=threading.RLock()))
 
 
 class Executor(concurrent.futures.Executor):
     """Runs calls on a fleet. It takes the arguments of ProcessPoolExecutor too, also by position.
+    It connects at its first call, or at the start of a `with` block.
 
-    url, key             as for Client
+    url, key             as for Client. With the url "inline", calls run at once in this process, for tests
     initializer          called with initargs in each process on a worker, before its first call
+    around               called with the CurrentCall; returns a context manager in which that call runs
+    retry_on             exceptions after which a spawned call runs again
     max_workers          how many calls may run at a time. Default: as many as the fleet has slots
     max_tasks_per_child  how many calls a process runs before it is replaced
     mp_context           ignored
@@ -61,7 +58,7 @@ class Executor(concurrent.futures.Executor):
                          them. By default, a call that leaves a file raises DiffersFromLocal
     packages             the installed packages for the calls, instead of the environment's: "local" for this virtual
                          environment, or the path of one; for the fleet to build, a list of requirements or the path of
-                         a requirements.txt, pyproject.toml, lock or script (PEP 723). The constructor waits for them
+                         a requirements.txt, pyproject.toml, lock or script (PEP 723). Connecting waits for them
     variables            environment variables for the calls
     accept_differences   returns values although the calls lacked something that they have locally, such as a variable
                          or a file. By default, such a call raises DiffersFromLocal
@@ -78,8 +75,8 @@ class Executor(concurrent.futures.Executor):
                  fresh: bool = False, env: str | None = None, files: Iterable[str | os.PathLike[str]] = (),
                  packages: requirements.Wanted | None = None, variables: Mapping[str, str] | None = None,
                  collect: str | os.PathLike[str] | Literal[False] | None = None, accept_differences: bool = False,
-                 progress: bool = False, patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
-        refuse_import_on_worker()
+                 around: rebuild.Around | None = None, retry_on: Errors = (), progress: bool = False,
+                 patience: Duration = WAITING_SECONDS, **parameters: Any) -> None:
         if url is not None and not isinstance(url, str):
             url, max_workers = None, url
         if hasattr(key, "get_start_method"):  # mp_context, by position
@@ -88,40 +85,75 @@ class Executor(concurrent.futures.Executor):
         _check_count("max_tasks_per_child", max_tasks_per_child)
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
+        if around is not None and not callable(around):
+            raise TypeError("around must be a function that takes the call and returns a context manager")
         _check_no_objects(parameters)
         setup = None if initializer is None else functools.partial(initializer, *initargs)
-        self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters,
-                                None if packages is None else requirements.read(packages),
+        self._inline = InlineCalls(setup, around, parameters)
+        if around is not None:
+            setup = functools.partial(rebuild.set_up, around, initializer, *setup.args if setup else ())
+        self._options = Options(env, list(files), setup, fresh, max_tasks_per_child, parameters, None,
                                 Variables({} if variables is None else variables), progress,
                                 None if collect is False else _folder(collect), collect is False,
                                 not accept_differences)
-        self._client = Client(url, key, patience=patience)
-        self._client._gateways.refuse_other_users()  # results are pickles, and loading one can run any code
-        self._limit = max_workers
-        self._connect()
+        self._packages, self._limit, self._retry_on = packages, max_workers, errors_of(retry_on)
+        self._url, self._patience = url, seconds_of(patience)
+        self._access = url or os.environ.get("MILLRACE_URL"), key or os.environ.get("MILLRACE_API_KEY")
+        self._last: Session | None = None
+        self._locks: dict[int, threading.RLock] = {}  # by process; made late, because gevent may patch the class first
+        self._is_closed = False
+        if "millrace_worker" not in sys.modules:
+            imported.watch()
 
-    def _connect(self) -> None:
-        check_tqdm(self._options.has_progress)
-        self._delivery = Delivery(self._client, self._options)
-        self._slots = Slots(self._client, self._limit, self._delivery.environment.pool)
-        self._spawner = Spawner(self._sender(), self._limit)
-        self._awaited: list[NamedMap[Any]] = []  # those that are not detached
-        # Comes last, because _follow_fork() tests it without the lock.
-        self._dispatcher = Dispatcher(self._delivery, self._slots, Progress(self._options.has_progress))
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("cannot pickle an Executor: create it in a module that the function imports")
 
-    def _follow_fork(self) -> None:
+    def _connect(self) -> Session:
         """The child of a fork gets its own threads, group and processes on the workers."""
-        if not self._dispatcher.is_in_this_process() and not self._dispatcher.is_closed:
-            with _fork_lock:
-                if not self._dispatcher.is_in_this_process():
-                    self._connect()
+        if not self._is_connected():
+            with self._locks.setdefault(os.getpid(), threading.RLock()):
+                if not self._is_connected():
+                    if self._is_inline():
+                        raise MillraceError("MILLRACE_URL=inline serves only spawn(), submit() and maps without a name")
+                    packages = None if self._packages is None else requirements.read(self._packages)
+                    url, key = self._access
+                    client = Client(None if url == INLINE else url, key, patience=self._patience)
+                    self._last = Session(client, self._options._replace(packages=packages), self._limit)
+        return cast(Session, self._last)
+
+    def _is_connected(self) -> bool:
+        return bool(self._last and (self._last.dispatcher.is_in_this_process() or self._last.dispatcher.is_closed))
+
+    def _is_inline(self) -> bool:
+        """A test may set the variable after the import that has made the executor."""
+        return (self._url or os.environ.get("MILLRACE_URL")) == INLINE
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise RuntimeError("cannot schedule new futures after shutdown: make a new executor")
+
+    def _open(self) -> Session:
+        self._check_open()
+        (session := self._connect()).dispatcher.check_open()
+        return session
+
+    @property
+    def _session(self) -> Session:
+        """For Pool and joblib. After a fork, it may be the parent's."""
+        return self._last or self._connect()
+
+    def __enter__(self) -> Self:
+        if not self._is_inline():
+            self._connect()
+        return self
 
     # -- calls
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         if dask.is_batch(fn) and dask.needs_client(*args):
             return dask.run_here(fn, *args)
-        self._dispatcher.wait_for_memory()
+        if not self._is_inline():
+            self._open().dispatcher.wait_for_memory()
         return self.add(Call(fn, args, kwargs))
 
     @overload
@@ -150,59 +182,60 @@ class Executor(concurrent.futures.Executor):
         end = None if timeout is None else time.monotonic() + seconds_of(timeout)
         is_steady = buffersize is None and all(map(_runs_no_code, iterables))
         if name is None and not detach and retain is None:
+            if self._is_inline():
+                return (future.result() for future in [self.submit(fn, *args) for args in zip(*iterables)])
             return self._map(fn, zip(*iterables), Series(is_steady), buffersize, end)
         if not name or "/" in name:
             raise ValueError("a map that outlives its program needs name=, a text without a slash")
         if buffersize is not None or detach and timeout is not None:
             raise ValueError("a named map sends all its calls at once, so it takes no buffersize; with detach=True, "
                              "pass timeout to results()")
-        self._follow_fork()
-        self._dispatcher.check_open()
-        sender = self._sender()
+        sender = (session := self._open()).new_sender()
         group = sender.send_map(fn, zip(*iterables), Series(is_steady), name, chunksize, retain)
-        named: NamedMap[T] = NamedMap(group, sender, self._slots, self._options.has_progress)
+        named: NamedMap[T] = NamedMap(group, sender, session.slots, self._options.has_progress)
         if detach:
             return named
-        self._awaited.append(named)
+        session.awaited.append(named)
         return named.results(None if end is None else end - time.monotonic())
 
     def attach(self, name: str) -> NamedMap[Any]:
         """Returns the key's newest map with this name, or the map whose group has this id."""
-        self._follow_fork()
-        return NamedMap(self._client.find_group(name), self._sender(), self._slots, self._options.has_progress)
-
-    def _sender(self) -> Sender:
-        return Sender(self._client, self._delivery, self._limit)
+        session = self._connect()
+        return NamedMap(session.client.find_group(name), session.new_sender(), session.slots,
+                        self._options.has_progress)
 
     def _map(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]], series: Series, buffersize: int | None,
              end: float | None) -> Iterator[T]:
+        session = self._connect()
         futures: deque[Future[T]] = deque()
         more = self._add_each(fn, arguments, series)
         try:
             futures.extend(islice(more, buffersize))
         except BaseException as error:
-            self._dispatcher.cancel_if_ctrl_c(error, futures)
+            session.dispatcher.cancel_if_ctrl_c(error, futures)
             raise
         if buffersize is not None:
-            self._delivery.snapshots.pin(series)
-        return _results(self._dispatcher, futures, more, end)
+            session.delivery.snapshots.pin(series)
+        return _results(session.dispatcher, futures, more, end)
 
     def _add_each(self, fn: Callable[..., T], arguments: Iterable[tuple[Any, ...]],
                   series: Series) -> Iterator[Future[T]]:
         try:
             for args in arguments:
-                self._dispatcher.wait_for_memory()
+                self._session.dispatcher.wait_for_memory()
                 yield self.add(Call(fn, args, {}), series)
         finally:
-            self._delivery.end_calls(series)
+            self._session.delivery.end_calls(series)
 
     def add(self, call: Call, series: Series | None = None) -> Future[Any]:
         """Queues a call without blocking. A pickling error goes to its future, as in a process pool."""
-        self._follow_fork()
-        self._dispatcher.check_open()
         future: Future[Any] = Future()
+        if self._is_inline():
+            self._check_open()
+            return self._inline.settle(call, future)
+        session = self._open()
         try:
-            snapshot, version = self._delivery.prepare(call, series)
+            snapshot, version = session.delivery.prepare(call, series)
         except KeyboardInterrupt:
             raise
         except BaseException as error:
@@ -210,24 +243,23 @@ class Executor(concurrent.futures.Executor):
             return future
         future.definitions = snapshot.definitions.objects
         task = Task(future, call.function, snapshot, version)
-        if self._delivery.collector:
-            task.run = self._delivery.collector.add(future, series)
-        self._dispatcher.add(task)
+        if session.delivery.collector:
+            task.run = session.delivery.collector.add(future, series)
+        session.dispatcher.add(task)
         return future
 
     def put(self, value: T) -> Future[T]:
         """Returns a finished future. Calls that have it as an argument get a copy of the value, uploaded once."""
-        return self._delivery.snapshots.put(value)
+        return self._session.delivery.snapshots.put(value)
 
     def cancel(self, futures: Iterable[Future[Any]]) -> None:
         """Cancels these calls, even if they are running. Their result() raises CancelledError."""
-        self._follow_fork()
-        self._dispatcher.cancel(futures)
+        self._connect().dispatcher.cancel(futures)
 
     def slots(self) -> int:
         """Returns how many calls can currently run in parallel."""
-        self._slots.refresh()
-        return self._slots.count
+        (slots := self._session.slots).refresh()
+        return slots.count
 
     @property
     def _max_workers(self) -> int:
@@ -236,76 +268,83 @@ class Executor(concurrent.futures.Executor):
 
     def forget_arrays(self) -> None:
         """Deletes the uploaded arrays."""
-        self._follow_fork()
-        self._delivery.forget_arrays()
+        self._connect().delivery.forget_arrays()
 
     # -- calls with an id of their own (docs/guide/web.md)
 
-    def spawn(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> SpawnedCall[T]:
+    def options(self, **options: Unpack[spawn_options.Options]) -> SpawnOptions:
+        """Returns an object whose spawn() and schedule() use these options, in place of the executor's.
+
+        idempotency_key   a repeat with the same function, arguments and label returns the first call, in any process
+        retry_on          exceptions after which the call runs again, with backoff, up to `attempts` times in all
+        traceparent       the W3C header of the web request, for current_call()
+        zone, overlap, missed   of a schedule
+        others            parameters of the job, such as callback=, label=, timeout=, delay= or after=
+        """
+        _check_no_objects(options)
+        return SpawnOptions(self._calls_to_spawn, {"retry_on": self._retry_on, **options})
+
+    @overload
+    def spawn(self, fn: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args, **kwargs: P.kwargs) -> SpawnedCall[T]:
+        ...
+
+    @overload
+    def spawn(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> SpawnedCall[T]: ...
+
+    def spawn(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> SpawnedCall[Any]:
         """Returns when the fleet has accepted the call. It runs on without this process, and call() finds it by id."""
         return self.options().spawn(fn, *args, **kwargs)
 
-    async def spawn_async(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> SpawnedCall[T]:
+    @overload
+    async def spawn_async(self, fn: Callable[P, Coroutine[Any, Any, T]], /, *args: P.args,
+                          **kwargs: P.kwargs) -> SpawnedCall[T]: ...
+
+    @overload
+    async def spawn_async(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> SpawnedCall[T]: ...
+
+    async def spawn_async(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> SpawnedCall[Any]:
         return await self.options().spawn_async(fn, *args, **kwargs)
 
-    def options(self, *, idempotency_key: str | None = None, **parameters: Any) -> SpawnOptions:
-        """Returns an object whose spawn() uses these options.
-
-        idempotency_key   a repeat with the same function, arguments and label returns the first call, in any process
-        parameters        of the job, such as callback=, label=, timeout= or delay=. They replace the executor's
-        """
-        _check_no_objects(parameters)
-        return SpawnOptions(self._open_spawner, idempotency_key, parameters)
+    def schedule(self, name: str, cron: str, fn: Callable[P, object], /, *args: P.args, **kwargs: P.kwargs) -> str:
+        """Spawns the call at each time of `cron`. Replaces this sender's schedule of that name, and returns its id."""
+        return self.options().schedule(name, cron, fn, *args, **kwargs)
 
     def call(self, id: str) -> SpawnedCall[Any]:
         """Returns a call that a key of this name has spawned. Raises UnknownCall for any other text."""
-        self._follow_fork()
-        return find_call(self._spawner, id)
+        with bounded():
+            return self._inline.find(id) if self._is_inline() else self._connect().calls.find(id)
 
     async def call_async(self, id: str) -> SpawnedCall[Any]:
         return await in_thread(self.call, id)
 
-    def _open_spawner(self) -> Spawner:
-        self._follow_fork()
-        self._dispatcher.check_open()
-        return self._spawner
+    def _calls_to_spawn(self) -> FleetCalls | InlineCalls:
+        self._check_open()
+        return self._inline if self._is_inline() else self._open().calls
 
     # -- shutdown
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Stops accepting calls. wait: blocks until all have finished. cancel_futures: cancels unsent calls."""
-        self._dispatcher.close(wait=wait, cancel_futures=cancel_futures)
-        if wait and not cancel_futures:
-            self._wait_for_named_maps()
-
-    def _wait_for_named_maps(self) -> None:
-        while self._awaited and self._dispatcher.is_in_this_process():
-            with self._client, suppress(Refused):  # the group has expired
-                named = self._awaited.pop()
-                self._wait_for_group(named.group)
-                if self._delivery.collector and not named._was_read:
-                    named.failures()  # any reading collects
-
-    def _wait_for_group(self, group: Group) -> None:
-        while True:
-            try:
-                group.wait(WAIT_SECONDS)
-                return
-            except OutageTimeout:
-                continue  # until the patience runs out
-            except TimeoutError:
-                self._slots.check_group(group)
+        self._is_closed = True
+        if session := self._last:
+            session.dispatcher.close(wait=wait, cancel_futures=cancel_futures)
+            if wait and not cancel_futures:
+                session.wait_for_named_maps()
 
     def abort(self) -> None:
         """Stops accepting calls, and cancels both queued and running ones, except those of named maps."""
-        self._awaited.clear()
-        self._dispatcher.abort()
+        self._is_closed = True
+        if session := self._last:
+            session.awaited.clear()
+            session.dispatcher.abort()
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> None:
         """After Ctrl-C, also cancels the running calls."""
-        self._dispatcher.close_or_abort(is_ctrl_c(error))
-        if error is None:
-            self._wait_for_named_maps()
+        self._is_closed = True
+        if session := self._last:
+            session.dispatcher.close_or_abort(is_ctrl_c(error))
+            if error is None:
+                session.wait_for_named_maps()
 
 
 def _runs_no_code(iterable: Iterable[Any]) -> bool:

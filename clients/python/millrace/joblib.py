@@ -42,7 +42,7 @@ class Batches:
         self._unfinished: set[Future[Any]] = set()
 
     def add(self, batch: Any, on_done: Callable[[Future[Any]], None]) -> Future[Any]:
-        if self.executor._delivery.collector:
+        if self.executor._session.delivery.collector:
             batch.items = [(call_in_chunk, (function, *args), kwargs) for function, args, kwargs in batch.items]
         future = self.executor.add(Call(batch, (), {}), self._series)
         self._unfinished.add(future)
@@ -58,13 +58,13 @@ class Batches:
 
     def check_files(self) -> None:
         """Raises for a mixed Zarr array, unless the call was aborted."""
-        if self._series and not self._unfinished and (collector := self.executor._delivery.collector):
+        if self._series and not self._unfinished and (collector := self.executor._session.delivery.collector):
             collector.end_reading(self._series)
 
     def end(self) -> list[Future[Any]]:
         """Stops the callbacks and frees the snapshots. Returns the unfinished batches."""
         series, self._series = self._series, None
-        self.executor._delivery.end_calls(series)
+        self.executor._session.delivery.end_calls(series)
         return list(self._unfinished)
 
 

@@ -43,7 +43,7 @@ class Pool:
         if maxtasksperchild is not None and (not isinstance(maxtasksperchild, int) or maxtasksperchild < 1):
             raise ValueError("maxtasksperchild must be a positive int or None")
         self._executor = Executor(max_workers=processes, initializer=initializer, initargs=initargs,
-                                  max_tasks_per_child=maxtasksperchild, **options)
+                                  max_tasks_per_child=maxtasksperchild, **options).__enter__()
         self._is_closed = self._is_terminated = False
         self._changed = threading.Condition()  # guards _unfinished
         self._unfinished: dict[Any, object] = {}  # futures with their results; iterators that still read their input
@@ -100,7 +100,7 @@ class Pool:
             self._cancel_if_ctrl_c(error, result)
             raise
         finally:
-            self._executor._delivery.end_calls(series)
+            self._executor._session.delivery.end_calls(series)
         return result
 
     def _get(self, result: AsyncResult[T]) -> T:
@@ -113,7 +113,7 @@ class Pool:
 
     def _cancel_if_ctrl_c(self, error: BaseException, result: AsyncResult[Any]) -> None:
         tasks = [task for task, owner in self._unfinished.copy().items() if owner is result]
-        self._executor._dispatcher.cancel_if_ctrl_c(error, tasks)
+        self._executor._session.dispatcher.cancel_if_ctrl_c(error, tasks)
 
     def imap(self, func: Callable[[Any], T], iterable: Iterable[Any], chunksize: int = 1) -> IMapIterator[T]:
         return self._imap(func, iterable, chunksize, IMapIterator(is_ordered=True))
@@ -127,7 +127,7 @@ class Pool:
         self._check_running()
         chunks = _chunks(((item,) for item in iterable), chunksize)
         calls = (Call(call_each, (func, chunk), {}) for chunk in chunks)
-        series, delivery = Series(is_steady=False), self._executor._delivery
+        series, delivery = Series(is_steady=False), self._executor._session.delivery
         first = list(islice(iterable, chunksize)) if type(iterable) in (list, tuple) else []
         with suppress(Exception):  # each task reports what cannot be pickled
             delivery.prepare(Call(call_each, (func, first), {}), series)  # reads the globals now
@@ -150,7 +150,7 @@ class Pool:
             results._set(place, failed)
             place += 1
         self._forget(results)
-        self._executor._delivery.end_calls(series)
+        self._executor._session.delivery.end_calls(series)
         results._set_length(place)
 
     def _many_tasks(self) -> int:
@@ -158,7 +158,7 @@ class Pool:
         return max(TASKS_MIN, TASKS_PER_SLOT * self._processes)
 
     def _add(self, call: Call, series: Series | None, result: AsyncResult[Any] | IMapIterator[Any], place: int) -> None:
-        self._executor._dispatcher.wait_for_memory()
+        self._executor._session.dispatcher.wait_for_memory()
         future = self._executor.add(call, series)
         with self._changed:
             self._unfinished[future] = result
@@ -197,7 +197,8 @@ class Pool:
         if threads.is_ours():  # in a callback, which the Executor's shutdown would wait for
             self._executor.abort()
         else:
-            self._executor._dispatcher.close_or_abort(has_tasks or self._executor._dispatcher.was_interrupted)
+            dispatcher = self._executor._session.dispatcher
+            dispatcher.close_or_abort(has_tasks or dispatcher.was_interrupted)
 
     def join(self) -> None:
         """Waits for the tasks and their callbacks. Call close() or terminate() first."""

@@ -5,6 +5,7 @@ The pickles call these functions by name, to rebuild what pickling.py and defini
 """
 from __future__ import annotations
 
+import contextvars
 import copyreg
 import functools
 import importlib
@@ -13,8 +14,8 @@ import sys
 import threading
 import types
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
-from typing import Any, BinaryIO
+from contextlib import AbstractContextManager, suppress
+from typing import Any, BinaryIO, NamedTuple
 
 OWN_NAMES = ("millrace.rebuild", "millrace_worker.rebuild")  # this module in the client, and on a worker (call.py)
 COPIED = "__millrace_copied__"  # marks the globals of a stored argument or initializer, once those of __main__
@@ -23,6 +24,23 @@ INNER = ".<inner>"  # after a name: the function inside its decorators
 pickled_modules: set[str] = set()  # those that this process's calls and results have named, for versions.py
 after_call: Callable[[], None] | None = None  # on a worker that collects files
 is_spawned = False  # on a worker that runs spawned calls
+
+
+class CurrentCall(NamedTuple):
+    """What a call knows of its own run."""
+
+    id: str  # for Executor.call(), if the call was spawned; else that of a job with several calls
+    attempt: int  # from 1
+    traceparent: str | None = None  # from Executor.options()
+
+
+Around = Callable[[CurrentCall], AbstractContextManager[Any]]
+
+# These are set on a worker.
+current: CurrentCall | None = None
+around: Around | None = None
+upstream: Callable[[], dict[str, Any]] = dict  # returns the values of the spawned calls among the arguments, by id
+event_loop: Any = None  # an asyncio.Runner. It stays, because connections of async libraries belong to their loop
 
 
 class Unpickler(pickle.Unpickler):
@@ -213,22 +231,75 @@ def call(function: Callable[..., Any], arguments: Iterable[Any]) -> Any:
     return function(*arguments)
 
 
-def initialize(variables: dict[str, Any], initializer: Callable[[], Any]) -> None:
+def initialize(variables: dict[str, Any], initializer: Callable[[], Any]) -> Any:
     """Runs the initializer that a rerun has inherited. variables: the globals that are its object or its arguments."""
     main_variables(None).update(variables)
-    initializer()
+    return initializer()
+
+
+def set_up(hook: Around, initializer: Callable[..., Any] | None, *initargs: Any) -> Any:
+    """The initializer of an executor that has a hook."""
+    global around
+    around = hook
+    return initializer(*initargs) if initializer else None
+
+
+def awaited(value: Any) -> Any:
+    """Runs a coroutine to its end, and returns any other value as it is."""
+    global event_loop
+    if not isinstance(value, types.CoroutineType):
+        return value
+    import asyncio  # slow to import
+    event_loop = event_loop or asyncio.Runner()
+    try:
+        return event_loop.run(value, context=contextvars.copy_context())
+    except BaseException as error:
+        if not isinstance(error, Exception):  # as from a signal: cancels the tasks, so that they clean up
+            closing, event_loop = event_loop, None
+            closing.close()
+        raise
 
 
 def call_each(function: Callable[..., Any], chunk: Iterable[Iterable[Any]]) -> list[Any]:
     """Runs a chunk of Pool.map(). It is in this module so that a worker need not import the whole package."""
     if after_call:
         return [call_in_chunk(function, *arguments) for arguments in chunk]
-    return [function(*arguments) for arguments in chunk]
+    return [awaited(function(*arguments)) for arguments in chunk]
 
 
 def call_in_chunk(function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
     """Collects the call's files before the next call of its chunk or batch can overwrite them."""
-    value = function(*args, **kwargs)
+    value = awaited(function(*args, **kwargs))
     if after_call:
         after_call()
     return value
+
+
+# -- spawned calls
+
+class Retried(NamedTuple):
+    """Takes the place of a function whose call is repeated after these exceptions."""
+
+    function: Callable[..., Any]
+    errors: tuple[type[BaseException], ...]
+
+
+class Gathered(dict[str, Any]):
+    """The values of several spawned calls, by id."""
+
+
+def value_of_call(id: str) -> Any:
+    return upstream()[id]
+
+
+def gather() -> Gathered:
+    """A job waits for a limited number of others, so more calls reach it through calls of this function."""
+    return Gathered(upstream())
+
+
+def temporary_file(content: bytes, position: int, suffix: str) -> Any:
+    import tempfile
+    file = tempfile.NamedTemporaryFile(suffix=suffix)  # noqa: SIM115 (it is the argument of a call)
+    file.write(content)
+    file.seek(position)
+    return file

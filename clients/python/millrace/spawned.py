@@ -13,21 +13,24 @@ import os
 import re
 import threading
 import time
+import zlib
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from concurrent.futures import CancelledError
 from contextlib import contextmanager, suppress
-from typing import Any, Generic, NoReturn, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
-from . import unpacking
-from ._executor.spawning import Spawner
-from ._http.patience import abandoned_when
+from . import rebuild, unpacking
+from ._executor.spawning import CallOptions, Spawner, upstream_ids
+from ._http.patience import abandoned_when, bounded
 from ._pickles.portable import Found
 from ._pickles.records import Call, Outcome
 from .durations import Duration
-from .errors import JobFailed, MillraceError, Refused, UnknownCall
+from .errors import DiffersFromLocal, JobFailed, MillraceError, Refused, UnknownCall
 from .job import Job
 from .named_results import setup_in, split_result, state_in
 
 T = TypeVar("T")
+State = Literal["pending", "in-progress", "retrying", "completed", "failed", "cancelled"]
 ID = re.compile(r"[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}")
 FRESH_SECONDS = 0.1  # for so long the properties use one record, so they agree and cost one request
 POLL_SECONDS = 5  # the thread of an await that was cancelled ends within this time
@@ -50,21 +53,28 @@ class SpawnedCall(Generic[T]):
         self._seen = time.monotonic()
         self._refreshing: concurrent.futures.Future[Any] | None = None
         self._outcome: Outcome | None = None
+        self._lock, self._has_thread = threading.Lock(), False
+        self._awaits: set[concurrent.futures.Future[None]] = set()
 
     def __repr__(self) -> str:
         return f"<SpawnedCall {self.id} {_state_of(self.job.record)}>"
 
-    def __reduce__(self) -> NoReturn:
-        raise TypeError("a spawned call cannot be pickled: store its id, and pass that to Executor.call()")
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Among the arguments of spawn(), it stands for its value."""
+        if (ids := upstream_ids.get()) is None:
+            raise TypeError("a spawned call can only be an argument of spawn(). Else store its id, and pass that to "
+                            "Executor.call()")
+        ids[self.id] = None
+        return rebuild.value_of_call, (self.id,)
 
     @property
-    def state(self) -> str:
-        """pending, in-progress, retrying, completed, failed or cancelled. A call that raised has failed."""
+    def state(self) -> State:
+        """A call that raised has failed, unless it is retrying."""
         return _state_of(self._record())
 
     @property
     def progress(self) -> float:
-        """What the function last passed to report_progress(); 1 when it has returned or raised."""
+        """What the function last passed to report_progress(); 1 when it has completed."""
         return float(self._record().get("progress", 0))
 
     @property
@@ -82,8 +92,10 @@ class SpawnedCall(Generic[T]):
 
     def refresh(self) -> SpawnedCall[T]:
         """Fetches the record now."""
-        with _known(self.id):
+        with _known(self.id), bounded():
             self.job.refresh()
+        if self._outcome and self._outcome.error and _state_of(self.job.record) != "failed":  # it was retried
+            self._outcome = None
         self._seen = time.monotonic()
         return self
 
@@ -102,12 +114,14 @@ class SpawnedCall(Generic[T]):
     def result(self, timeout: Duration | None = None) -> T:
         """Waits, and returns what the function has returned, or raises its exception. Any process can repeat this.
 
-        Raises TimeoutError while the call goes on, JobFailed or JobCancelled if its job has no result, and
-        DiffersFromLocal in place of a value that a local call might not have returned.
+        Raises TimeoutError while the call goes on, JobCancelled, JobFailed if its job has failed for another reason,
+        and DiffersFromLocal in place of a value that a local call might not have returned.
         """
         outcome = self._wait(timeout)
-        if outcome.error is not None:
+        if isinstance(outcome.error, Exception):
             raise outcome.error
+        if outcome.error is not None:  # SystemExit would end the web process
+            raise JobFailed(self.id, "command-failed", f"the call raised {outcome.error!r}") from outcome.error
         value: T = outcome.value
         return value
 
@@ -116,87 +130,112 @@ class SpawnedCall(Generic[T]):
         import asyncio  # slow to import, and workers import this package
         if not self._outcome:
             ended: concurrent.futures.Future[None] = concurrent.futures.Future()
-            threading.Thread(target=self._wait_for_task, args=[ended], name="millrace-await", daemon=True).start()
-            yield from asyncio.wrap_future(ended)
+            with self._lock:
+                self._awaits.add(ended)
+                has_thread, self._has_thread = self._has_thread, True
+            try:
+                if not has_thread:
+                    threading.Thread(target=self._wait_for_tasks, name="millrace-await", daemon=True).start()
+                yield from asyncio.wrap_future(ended)
+            finally:
+                self._awaits.discard(ended)
         return self.result()
 
-    def _wait_for_task(self, ended: concurrent.futures.Future[None]) -> None:
-        """Has a thread of its own, which neither delays other requests nor the end of the program."""
-        with abandoned_when(ended.cancelled), suppress(concurrent.futures.InvalidStateError):
-            try:
-                while not self._outcome:
-                    with suppress(TimeoutError):  # an outage raises GatewayAway when the patience runs out
-                        self._wait(POLL_SECONDS)
-                ended.set_result(None)
-            except BaseException as error:
-                ended.set_exception(error)
+    def _wait_for_tasks(self) -> None:
+        """All awaits of a call share this thread, which neither delays other requests nor the end of the program."""
+        error: BaseException | None = None
+        while True:
+            try:  # an outage raises GatewayAway when the patience runs out
+                with abandoned_when(lambda: not self._awaits), suppress(TimeoutError, CancelledError):
+                    self._wait(POLL_SECONDS)
+            except BaseException as raised:
+                error = raised
+            with self._lock:
+                if self._outcome or error or not self._awaits:
+                    awaits, self._has_thread = list(self._awaits), False
+                    break
+        for ended in awaits:
+            with suppress(concurrent.futures.InvalidStateError):  # it was cancelled
+                if error:
+                    ended.set_exception(error)
+                else:
+                    ended.set_result(None)
 
     def _wait(self, timeout: Duration | None) -> Outcome:
-        if not self._outcome:
+        if not (outcome := self._outcome):
             with _known(self.id):
-                data = memoryview(bytearray(self.job.result(timeout)))
-            self._outcome = self._unpack(data)
-        return self._outcome
+                try:
+                    outcome = self._read_result(self.job.result(timeout))
+                except JobFailed as failed:
+                    outcome = self._read_exception(failed)
+            self._outcome = outcome
+        return outcome
 
-    def _unpack(self, data: memoryview) -> Outcome:
-        head, start, ((_, (_, copies), _),) = split_result(data)
-        (entry,) = unpacking.entries(head, start, self.id)
-        outcome = unpacking.outcome(data, entry, self._definitions or Found(copies))
-        sender, has_returned = self._spawner.sender, entry[0]
-        sender.explain(report := unpacking.report(head, [outcome]), setup_in(head, *head["setup"]), state_in(head))
-        (outcome,) = report.outcomes
-        if not has_returned:  # only the record has the exception's line
+    def _read_result(self, data: bytes) -> Outcome:
+        outcome, has_returned = self._unpack(memoryview(bytearray(data)))
+        if not has_returned:  # as 0.6.0 stored it; only the record has the exception's line
             self.refresh()
         else:
             self.job.record = self.job.record | {"state": "completed", "progress": 1}
         is_unreadable = has_returned and outcome.error is not None
         if not is_unreadable and "fetched" not in self.job.record.get("result", {}):
+            client = self._spawner.sender.client
             with suppress(MillraceError):  # then it is only kept for longer
-                sender.client.call("DELETE", f"/jobs/{self.id}/result", is_repeatable=True, fetched=True)
+                client.call("DELETE", f"/jobs/{self.id}/result", is_repeatable=True, fetched=True)
         return outcome
+
+    def _read_exception(self, failed: JobFailed) -> Outcome:
+        try:
+            data = self._spawner.sender.client.call("GET", f"/jobs/{self.id}/exception").body
+        except Refused as refused:
+            if refused.code != "no-result":
+                raise
+            return Outcome(None, failed, None)
+        return self._unpack(memoryview(bytearray(zlib.decompress(data))))[0]
+
+    def _unpack(self, data: memoryview) -> tuple[Outcome, bool]:
+        """Also returns whether the function has returned."""
+        head, start, ((_, (_, copies), _),) = split_result(data)
+        if "differs" in head:
+            return Outcome(None, DiffersFromLocal(head["differs"]), None), False
+        (entry,) = unpacking.entries(head, start, self.id)
+        report = unpacking.report(head, [unpacking.outcome(data, entry, self._definitions or Found(copies))])
+        self._spawner.sender.explain(report, setup_in(head, *head["setup"]), state_in(head))
+        return report.outcomes[0], entry[0]
 
     # -- control
 
     def cancel(self) -> bool:
         """Cancels the call, even if it is running. Returns False if it had already completed or failed."""
-        with _known(self.id):
+        with _known(self.id), bounded():
             return self.job.cancel()
 
     async def cancel_async(self) -> bool:
         return await in_thread(self.cancel)
 
 
-class SpawnOptions:
-    """What Executor.options() returns. It can be kept, and used for any number of calls."""
+class FleetCalls:
+    """Spawns calls on a fleet, and finds them. inline.py has the same methods."""
 
-    def __init__(self, spawner: Callable[[], Spawner], key: str | None, parameters: Mapping[str, Any]) -> None:
-        if key is not None and (not isinstance(key, str) or not key):
-            raise ValueError(f"idempotency_key must be a text that is not empty, not {key!r}")
-        self._spawner, self._key, self._parameters = spawner, key, parameters
+    def __init__(self, spawner: Spawner) -> None:
+        self._spawner = spawner
+        self.schedule = spawner.schedule
 
-    def spawn(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> SpawnedCall[T]:
-        if not callable(fn):
-            raise TypeError(f"spawn() takes a function and its arguments, not {type(fn).__name__}")
-        spawner = self._spawner()
-        job, definitions = spawner.spawn(Call(fn, args, kwargs), self._key, self._parameters)
+    def spawn(self, call: Call, options: CallOptions) -> SpawnedCall[Any]:
+        job, definitions = self._spawner.spawn(call, options)
         # After a repeat, the result refers to the definitions of the first sender, which may be other ones.
-        call: SpawnedCall[T] = SpawnedCall(spawner, job, definitions if self._key is None else ())
-        return call if job.state == "pending" else call.refresh()  # the answer does not say whether it raised
+        spawned: SpawnedCall[Any] = SpawnedCall(self._spawner, job, definitions if options.key is None else ())
+        return spawned if job.state == "pending" else spawned.refresh()  # the answer has no error
 
-    async def spawn_async(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> SpawnedCall[T]:
-        """If the task is cancelled meanwhile, the call may still be accepted."""
-        return await in_thread(lambda: self.spawn(fn, *args, **kwargs), pool="spawn")
-
-
-def find_call(spawner: Spawner, id: object) -> SpawnedCall[Any]:
-    """The id may come from a URL, and loading a result runs code. So nothing is loaded before these checks."""
-    if not ID.fullmatch(text := str(id)):
-        raise UnknownCall(f"{text[:80]!r} is not the id of a call: pass the `id` of what spawn() returns")
-    with _known(text):
-        job = spawner.sender.client.job(text)
-    if not spawner.is_own(job.record):
-        raise _unknown(text)
-    return SpawnedCall(spawner, job)
+    def find(self, id: object) -> SpawnedCall[Any]:
+        """The id may come from a URL, and loading a result runs code. So nothing is loaded before these checks."""
+        if not ID.fullmatch(text := str(id)):
+            raise UnknownCall(f"{text[:80]!r} is not the id of a call: pass the `id` of what spawn() returns")
+        with _known(text):
+            job = self._spawner.sender.client.job(text)
+        if not self._spawner.is_own(job.record):
+            raise _unknown(text)
+        return SpawnedCall(self._spawner, job)
 
 
 def _unknown(id: str) -> UnknownCall:
@@ -214,8 +253,10 @@ def _known(id: str) -> Iterator[None]:
         raise
 
 
-def _state_of(record: Mapping[str, Any]) -> str:
-    return "failed" if "raised" in record else str(record["state"])
+def _state_of(record: Mapping[str, Any]) -> State:
+    """0.6.0 stored a call that raised as completed."""
+    state: State = "failed" if "raised" in record else record["state"]
+    return state
 
 
 # -- asyncio
@@ -225,7 +266,7 @@ async def in_thread(function: Callable[..., T], *args: Any, pool: str = "request
     because the end of the program waits for it."""
     import asyncio
     has_left = threading.Event()
-    with abandoned_when(has_left.is_set):
+    with abandoned_when(has_left.is_set), bounded():
         context = contextvars.copy_context()
     try:
         return await asyncio.get_running_loop().run_in_executor(_threads(pool), context.run, function, *args)

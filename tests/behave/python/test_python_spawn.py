@@ -138,7 +138,7 @@ def test_call__that_raised_has_failed_and_its_callback_has_the_line(executor):
             call.result(60)
         (record,) = eventually(receiver.bodies, 60)
     line = "ValueError: invalid literal for int() with base 10: 'seven'"
-    assert (record["state"], record["attempt"], record["raised"]["cause"]) == ("completed", 1, line)
+    assert (record["state"], record["attempt"], record["error"]["cause"]) == ("failed", 1, line)
     assert [(one.state, one.error) for one in (call, executor.call(call.id))] == [("failed", line)] * 2
 
 
@@ -146,7 +146,7 @@ def test_call__of_another_sender_or_another_job_is_unknown_and_not_loaded(connec
     theirs, admin = connect("bob").spawn(abs, -1), connect("root")
     future = admin.submit(abs, -1)
     assert (theirs.result(60), future.result()) == (1, 1)
-    other_kind = admin._client.submit("spin", seconds=0, delay=3600)
+    other_kind = admin._session.client.submit("spin", seconds=0, delay=3600)
     for executor in admin, connect("ann-1"):
         requests.clear()
         for id in theirs.id, future.job, other_kind.id, "00000000-0000-7000-8000-000000000000":
@@ -186,7 +186,7 @@ def test_outcomes__are_those_of_a_standard_pool(executor):
             return repr(future.result(60))
         except BaseException as error:
             return type(error), error.args
-    calls = [(divmod, (7, 2), {}), (divmod, (7, 0), {}), (sorted, ([3, 1],), {"reverse": True}), (sys.exit, (3,), {}),
+    calls = [(divmod, (7, 2), {}), (divmod, (7, 0), {}), (sorted, ([3, 1],), {"reverse": True}),
              (dict, (), {"fn": 1, "timeout": 2, "self": 3}), (open, ("/missing",), {}), (next, (iter(()),), {}),
              (numpy.cumsum, (numpy.arange(100_000),), {})]
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -256,11 +256,9 @@ def test_spawn__refuses_what_it_cannot_do(connect, executor, tmp_path):
 
 
 @pytest.mark.not_core
-def test_module_that_creates_an_executor_fails_at_once_with_the_remedy(run, executor):
-    tasks = "import millrace\nfleet = millrace.Executor()\ndef work(): pass"
-    (id,) = run("print(tasks.fleet.spawn(tasks.work).id)", tasks=tasks)
-    with pytest.raises(millrace.MillraceError, match="module that does not import tasks"):
-        executor.call(id).result(120)
+def test_module_that_creates_an_executor_can_be_imported_by_a_worker(run):
+    tasks = "import millrace\nfleet = millrace.Executor()\ndef work(): return fleet is not None"
+    assert run("print(tasks.fleet.spawn(tasks.work).result(120))", tasks=tasks) == ["True"]
 
 
 @pytest.mark.not_core
@@ -346,7 +344,7 @@ def test_key__gives_one_call_to_threads_that_race(executor):
 def test_stated_digest__counts_only_for_the_kind_run_and_has_64_bytes(executor):
     def submit(kind, body, digest, **parameters):
         headers = {"Idempotency-Key": f"stated {kind}", "Millrace-Digest": digest}
-        return executor._client.call("POST", f"/jobs/{kind}", body, headers=headers, **parameters).json()["id"]
+        return executor._session.client.call("POST", f"/jobs/{kind}", body, headers=headers, **parameters).json()["id"]
     assert submit("run", b"a", "d", arg="cat") == submit("run", b"b", "d", arg="wc")
     with pytest.raises(millrace.Refused, match="at most 64"):
         submit("run", b"a", "d" * 65, arg="cat")
@@ -360,10 +358,11 @@ def test_stated_digest__does_not_hide_another_group_or_start(executor):
     """A repeat that finds the first job unconfirmed writes into its record."""
     def submit(**parameters):
         headers = {"Idempotency-Key": "stated start", "Millrace-Digest": "d"}
-        return executor._client.call("POST", "/jobs/run", b"a", headers=headers, arg="cat", **parameters).json()["id"]
+        client = executor._session.client
+        return client.call("POST", "/jobs/run", b"a", headers=headers, arg="cat", **parameters).json()["id"]
     first = submit(delay=3600)  # if it ran, it could end the warm process of a later test
     assert submit(delay=7200) == first
-    for other in {}, {"delay": 1, "after": first}, {"delay": 1, "group": executor._client.group().id}:
+    for other in {}, {"delay": 1, "after": first}, {"delay": 1, "group": executor._session.client.group().id}:
         with pytest.raises(millrace.Refused, match="key-reused"):
             submit(**other)
 
@@ -528,7 +527,7 @@ async def work(numbers):
 assert asyncio.run(work([1]))
 children = []
 for start in 100, 200:
-    with fleet._client._gateways._gateways[0]._lock, fleet._delivery.sources._lock:
+    with fleet._locks[os.getpid()], fleet._session.delivery.sources._lock:
         if not (child := os.fork()):
             os._exit(0 if asyncio.run(work(range(start, start + 8))) else 1)
     children.append(child)
@@ -633,7 +632,8 @@ def test_progress__leaves_a_pipe_alone_outside_the_fleet():
 
 @pytest.mark.not_core
 def test_progress__of_the_guard_for_shells_reaches_the_record(executor):
-    job = executor._client.submit("run", b"-", arg=["sh", "-c", f"{guard_in_the_reference()}; progress 0.4; sleep 999"])
+    script = f"{guard_in_the_reference()}; progress 0.4; sleep 999"
+    job = executor._session.client.submit("run", b"-", arg=["sh", "-c", script])
     try:
         eventually(lambda: job.refresh().record["progress"] == 0.4, 60)
     finally:

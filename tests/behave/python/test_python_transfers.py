@@ -41,7 +41,7 @@ def executor(executor_of):
 
 def submit_at_once(executor, function, arguments):
     """The sender takes them together, a job for each."""
-    with executor._dispatcher._lock:
+    with executor._session.dispatcher._lock:
         return [executor.submit(function, *one) for one in arguments]
 
 
@@ -71,7 +71,7 @@ def test_large_arguments_are_uploaded_at_the_same_time_and_submitted_in_order(ex
     monkeypatch.setattr(millrace.Client, "upload", meeting(millrace.Client.upload, 8))
     futures = submit_at_once(executor, len, [[make(SIZE + n)] for n in range(10)])
     assert [future.result() for future in futures] == [SIZE + n for n in range(10)]
-    created = [executor._client.job(future.job).record["created"] for future in futures]
+    created = [executor._session.client.job(future.job).record["created"] for future in futures]
     assert created == sorted(created)
 
 
@@ -172,7 +172,7 @@ def test_ctrl_c_ends_the_uploads_of_a_named_map_that_wait_for_the_quota(executor
         if first.acquire(blocking=False):
             _thread.interrupt_main()
     with executor_of("filled") as executor:
-        executor._client.when_full(interrupt_once)
+        executor._session.client.when_full(interrupt_once)
         with pytest.raises(KeyboardInterrupt):
             executor.map(len, [os.urandom(SIZE) for _ in range(30)], name="full", detach=True)
         eventually(lambda: not any(thread.is_alive() for thread in list(waiting) if thread.daemon))

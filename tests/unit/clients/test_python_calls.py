@@ -92,7 +92,7 @@ sys.prefix = sys.exec_prefix = sys.base_prefix = sys.base_exec_prefix = "{tmp_pa
 sys.modules.pop("sysconfig", None)
 from millrace._program import program
 assert program.own_modules() == {{program.PACKAGE}}, program.own_modules()
-assert program._is_installed("{tmp_path}/opt/DLLs/_ssl.pyd")
+assert program.is_installed("{tmp_path}/opt/DLLs/_ssl.pyd")
 """], env={"PYTHONPATH": PACKAGE}, check=True)
 
 

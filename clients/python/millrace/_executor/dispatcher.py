@@ -57,7 +57,7 @@ class Dispatcher:
         self._wakeups: SimpleQueue[None] = SimpleQueue()  # of the sender; unlike a Condition, it survives Ctrl-C
         self._has_ended = threading.Event()
         self._has_memory = threading.Event()
-        self.is_closed = self.was_interrupted = False
+        self.is_closed = self.was_interrupted = self._has_had_calls = False
         self._lock = threading.RLock()  # guards the fields below
         self._backlog = Backlog()
         self._unfinished: set[Task] = set()
@@ -90,6 +90,7 @@ class Dispatcher:
         with self._lock:
             self.check_open()
             self._unfinished.add(task)
+            self._has_had_calls = True
             self._progress.add()
             if not task.snapshot.futures:
                 self._enqueue(task)
@@ -422,7 +423,8 @@ class Dispatcher:
     def _end(self) -> None:
         try:
             self._progress.close()
-            self._delivery.close()
+            with cleanup(not self._has_had_calls):  # a web process, which only spawns, must not wait for the fleet
+                self._delivery.close()
         finally:
             atexit.unregister(self._close_at_exit)
             self._has_ended.set()

@@ -7,10 +7,10 @@ import os
 import re
 import socket
 import ssl
-import threading
 import weakref
+from collections import deque
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import NamedTuple, cast
 from urllib.parse import urlsplit
 
@@ -20,6 +20,7 @@ from .settings import PORTS, Proxy
 from .silence import OnSilence, WatchedSocket, has_input, ignore, is_socket_timeout
 
 SLOW_CONNECT_SECONDS = 2.5
+IDLE_MAX = 32
 FAULTS = (OSError, http.client.HTTPException)
 PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # detect a dead host during a long poll
 
@@ -72,10 +73,10 @@ class Connections:
         _pools.add(self)
 
     def start_anew(self) -> None:
-        """After a fork, the connections belong to the parent, and one of its threads may have held the lock."""
-        self._idle: list[http.client.HTTPConnection] = []
+        """After a fork, the connections belong to the parent. The deque needs no lock; one that was made before gevent
+        has patched the process would block all its greenlets."""
+        self._idle: deque[http.client.HTTPConnection] = deque()
         self._pid = os.getpid()
-        self._lock = threading.Lock()
 
     @contextmanager
     def answer_to(self, request: Request, on_silence: OnSilence,
@@ -99,9 +100,12 @@ class Connections:
         connection.close()
 
     def close(self) -> None:
-        with self._lock:
-            while self._idle:
-                self._idle.pop().close()
+        self._close_idle(0)
+
+    def _close_idle(self, kept: int) -> None:
+        with suppress(IndexError):  # another thread has taken the last
+            while len(self._idle) > kept:
+                self._idle.popleft().close()
 
     def _addressed(self, request: Request) -> Request:
         """A proxy needs the absolute URL of an http request. An https request is tunnelled unchanged."""
@@ -114,18 +118,19 @@ class Connections:
     def _acquire(self) -> http.client.HTTPConnection | None:
         if self._pid != os.getpid():  # a server in C may fork without running Python's hooks
             self.start_anew()
-        with self._lock:
-            while self._idle:
+        while True:
+            try:
                 connection = self._idle.pop()
-                if not has_input(connection.sock):  # a readable idle socket was closed by the gateway
-                    return connection
-                connection.close()
-        return None
+            except IndexError:
+                return None
+            if not has_input(connection.sock):  # a readable idle socket was closed by the gateway
+                return connection
+            connection.close()
 
     def _release(self, connection: http.client.HTTPConnection) -> None:
         _watched(connection).on_silence = ignore  # a reference cycle would keep a dropped client's sockets open
-        with self._lock:
-            self._idle.append(connection)
+        self._idle.append(connection)
+        self._close_idle(IDLE_MAX)
 
     def _new(self, seconds: float) -> http.client.HTTPConnection:
         gateway = self._parts.hostname or "", self._parts.port or PORTS[self._parts.scheme]

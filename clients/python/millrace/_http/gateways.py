@@ -3,7 +3,7 @@
 
 The rules match the `millrace` program (docs/reference/cli.md). A lost connection or a 502, 503 or 504 is retried with
 exponential backoff or after Retry-After, for as long as patience.py allows. A 429 does not count as a failure: the
-request waits for the key's quota indefinitely.
+request waits for the key's quota, and only a bounded() one gives up.
 """
 from __future__ import annotations
 
@@ -92,6 +92,8 @@ class Gateways:
             outcome = attempt.run(request, into)
             if isinstance(outcome, Answer) and outcome.status == OVER_LIMIT:
                 refused = refusal(self._gateways[number].url, outcome.status, outcome.body)
+                if not retries.may_wait_for_quota(_retry_after(outcome.headers) or 1):
+                    raise refused
                 self.wait_for_limit(_retry_after(outcome.headers), refused)
                 retries = Retries(self._patience, len(self._gateways))
                 continue

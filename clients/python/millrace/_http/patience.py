@@ -5,6 +5,8 @@
     inside `with Wait()`, and a gateway has answered    300 s
     otherwise                                           10 s
 
+Inside `with bounded()`, that time counts from the start of the block, or from the fleet's last answer.
+
 So a wrong address fails soon. The timeout of a Wait ends the retries earlier. cli/patience.h has the same times.
 """
 from __future__ import annotations
@@ -31,6 +33,7 @@ UNREPORTED_SECONDS = 0.5  # a shorter failure is not reported
 RECOVERED_SECONDS = 10  # after this time without a failure, the next one is a new outage
 
 _wait: ContextVar[Wait | None] = ContextVar("wait", default=None)
+_began: ContextVar[float | None] = ContextVar("began", default=None)
 _is_unwanted: ContextVar[Callable[[], bool]] = ContextVar("is_unwanted", default=lambda: False)
 
 
@@ -87,6 +90,16 @@ def abandoned_when(is_unwanted: Callable[[], bool]) -> Iterator[None]:
         _is_unwanted.reset(token)
 
 
+@contextmanager
+def bounded() -> Iterator[None]:
+    """For a web request: the patience includes waits for a lock, a thread, a silent gateway or a quota."""
+    token = _began.set(_began.get() or time.monotonic())
+    try:
+        yield
+    finally:
+        _began.reset(token)
+
+
 def raise_if_abandoned() -> None:
     if _is_unwanted.get()():
         raise CancelledError
@@ -99,7 +112,7 @@ class Patience:
         self._fixed_seconds = fixed_seconds
         self.has_reached_fleet = False
         self.failing_since = math.inf  # the first failure after the last success
-        self._same_outage_until = -math.inf
+        self.answered_at = self._same_outage_until = -math.inf
 
     def seconds(self) -> float:
         if self._fixed_seconds is not None:
@@ -110,7 +123,7 @@ class Patience:
         """Call for a gateway's answer, but not for the error page of a proxy."""
         self.has_reached_fleet = True
         if status < 500:
-            self.failing_since = math.inf
+            self.failing_since, self.answered_at = math.inf, time.monotonic()
 
     def report_once(self, reason: str, pause: float = 0) -> None:
         now = time.monotonic()
@@ -130,11 +143,18 @@ class Retries:
         if wait and wait.fault:
             raise wait.fault
         self.deadline = max(wait.until, self._since) + GRACE_SECONDS if wait else math.inf
+        self._began = None if wait else _began.get()
+        if self._began:
+            now, self._since = self._since, max(self._began, patience.answered_at)
+            self.deadline = max(self._since + patience.seconds(), now) + GRACE_SECONDS
+
+    def may_wait_for_quota(self, seconds: float) -> bool:
+        return not self._began or time.monotonic() + seconds - self._began <= self._patience.seconds()
 
     def pause_or_raise(self, fault: GatewayAway, retry_after: float | None) -> None:
         """Sleeps until the next attempt. An untried gateway is always tried, at once."""
         patience, now = self._patience, time.monotonic()
-        if not self._failures and patience.has_reached_fleet:  # a long poll or a hold does not count
+        if not self._failures and patience.has_reached_fleet and not self._began:  # a long poll does not count
             self._since = now
         patience.failing_since = min(patience.failing_since, now)
         self._failures += 1

@@ -18,10 +18,12 @@ from .pickling import Pickler, is_closure, is_definition
 from .records import Call, Snapshot
 
 GROWTH_MAX, SPARE_BYTES = 100, 1024 ** 2  # of the hashed pickles, compared with the ordinary ones
+OBJECTS_MAX = 300_000  # each costs a call of persistent_id()
 
 
 class DigestPickler(Pickler):
-    """Has no memo, so it writes a shared object once for each reference. count: gets the size of each write."""
+    """Has no memo, so it writes a shared object once for each reference. count: gets the size of each write,
+    and 0 for each object."""
 
     def __init__(self, count: Callable[[int], None]) -> None:
         self._hash, self._count = hashlib.sha256(), count
@@ -33,6 +35,7 @@ class DigestPickler(Pickler):
         return self._hash.hexdigest()
 
     def persistent_id(self, thing: Any) -> Any:
+        self._count(0)
         if type(thing) in (set, frozenset):
             return type(thing).__name__, sorted(DigestPickler(self._count).digest(one) for one in thing)
         if not is_definition(thing) or not hasattr(thing, "__qualname__"):
@@ -45,11 +48,11 @@ def call_digest(call: Call, label: object, snapshot: Snapshot) -> str:
     """A function or class counts by its name, so an edit of its code makes no other call. Needs pickled futures."""
     pickles = snapshot.definitions.pickled, snapshot.call, *filter(None, (one.pickled for one in snapshot.futures))
     parts = [piece.data for one in pickles for pieces in one for piece in pieces]
-    room = SPARE_BYTES + GROWTH_MAX * sum(map(len, parts))
+    room, objects = SPARE_BYTES + GROWTH_MAX * sum(map(len, parts)), 0
 
     def count(size: int) -> None:
-        nonlocal room
-        if (room := room - size) < 0:
+        nonlocal room, objects
+        if (room := room - size) < 0 or (objects := objects + 1) > OBJECTS_MAX:
             raise OverflowError
     try:
         return DigestPickler(count).digest((call.function, tuple(call.arguments), sorted(call.named.items()), label))

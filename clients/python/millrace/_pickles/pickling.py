@@ -19,6 +19,7 @@ from typing import Any
 import cloudpickle
 
 from .. import rebuild
+from . import uploads
 
 CACHE = type(functools.cache(abs))
 PLAIN = type(None), bool, int, float, str, bytes
@@ -40,6 +41,8 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]  # cloudpickle ha
             return _reduce_exception(thing, lambda value: value)
         if type(thing).__name__ in ("PosixPath", "WindowsPath") and type(thing).__module__.startswith("pathlib"):
             return sys.modules["pathlib"].Path, (thing.as_posix(),)
+        if type(thing).__name__ in uploads.CLASSES and (reduced := uploads.reduce(thing)):
+            return reduced
         return super().reducer_override(thing)
 
 

@@ -193,6 +193,7 @@ _tables = tables.Summaries(_items)
 def is_library(module: str) -> bool:
     file = variables_of(module).get("__file__") or ""
     return module != "__main__" and (module.partition(".")[0] in sys.stdlib_module_names
+                                     or module.partition(".")[0] == "millrace"
                                      or "site-packages" in file or "dist-packages" in file)
 
 

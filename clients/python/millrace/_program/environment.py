@@ -36,6 +36,8 @@ RESTART_SECONDS = 30  # the same for a worker that restarts
 TRIAL_VARIABLE = "MILLRACE="
 NO_JOB = "00000000-0000-7000-8000-000000000000"
 MISSING_NAME = re.compile(r"(?:name|local variable) '(\w+)' is not defined")
+DJANGO_NOT_READY = re.compile(r"AppRegistryNotReady: |ImproperlyConfigured: .* settings are not configured")
+NO_NETWORK = re.compile(r"socket\.py.*, in __init__\n(  .*\n)*PermissionError")
 VERSION_ERRORS = ImportError, AttributeError, TypeError  # what another version of a package typically causes
 
 Listed = dict[str, Any]  # an entry of GET /environments
@@ -168,6 +170,11 @@ class Environment:
     def _advice(self, error: BaseException, report: Report, version: Sent) -> str | None:
         if isinstance(error, ModuleNotFoundError):
             return self._module_advice()
+        if DJANGO_NOT_READY.search(str(error.__cause__)):
+            return ("Django is not set up on the worker. Use Executor(initializer=django.setup, "
+                    'variables={"DJANGO_SETTINGS_MODULE": ...}), or the backend in docs/guide/django.md.')
+        if NO_NETWORK.search(str(error.__cause__)):
+            return 'Jobs have no network without `millrace up --network`, or "network": true in their environment.'
         if is_lack_of_memory(error):
             return ("The call ran out of memory on its worker. Set or raise Executor(memory_max=SIZE): such a call "
                     "then runs again with twice as much, up to SIZE.")

@@ -9,6 +9,7 @@ from __future__ import annotations
 import functools
 import os
 import posixpath
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path, PurePath
@@ -22,6 +23,7 @@ from .tracked import Tracked
 FILES_MAX = (PARTS_MAX + 1) * ENTRIES_MAX
 SCHEME = "s3://"
 EXAMPLES_MAX = 3
+CODE = re.compile(r"\w+\.pyc?|[^.].*\.(so(\.\d+)*|pyd|dll|dylib|mo)")  # modules, their libraries, and translations
 # Why a file is omitted: the singular and the plural text.
 Reason = tuple[str, str]
 SECRET = "secret of a fleet, never sent", "secrets of a fleet, never sent"
@@ -52,11 +54,17 @@ def is_ignored_by_git(path: Path) -> bool:
     return ignore.is_ignored(ignore.read_above(path, top), path, path.is_dir())
 
 
+def is_ignored_data(path: Path) -> bool:
+    """Whether this file of a package stays here because Git ignores it."""
+    return path.is_absolute() and not CODE.fullmatch(path.name) and is_ignored_by_git(path)
+
+
 class Selection:
     """Collects the files of a program. Its methods raise OSError if something cannot be read, and ValueError if two
-    files would have the same name."""
+    files would have the same name. sources: the contents of the loaded modules, whose files may have changed."""
 
-    def __init__(self) -> None:
+    def __init__(self, sources: Mapping[Path, bytes] | None = None) -> None:
+        self.sources = sources or {}
         self.entries: dict[str, Path] = {}  # files and empty folders, by their names in the program
         self._named: set[str] = set()
         self._omitted: Omitted = {}
@@ -75,14 +83,17 @@ class Selection:
             raise ValueError(f"there are more than {FILES_MAX} files with {path}; list fewer paths in files=")
 
     def add_module(self, path: Path, *, is_quiet: bool) -> None:
-        """Adds an imported file or package. Ignores .gitignore, which often lists generated and compiled modules.
+        """Adds an imported file or package, without the data that Git ignores. Its modules and translations are often
+        generated, and are added anyway.
 
-        is_quiet: omitted files are not reported.
+        is_quiet: the package is ours, so nothing is ignored or reported.
         """
         omitted = {} if is_quiet else self._omitted
         self._top = (path / "__init__.py").resolve().parent  # uv can install each file as a link into ~/.cache
-        walked = self._walk(path, path.name + "/", None, omitted) if path.is_dir() else [(path.name, path)]
-        for name, found in walked:
+        rules = None if is_quiet else ignore.read_above(path, ignore.repository_of(path) or path.parent)
+        walked = self._walk(path, path.name + "/", rules, omitted, True) if path.is_dir() else [(path.name, path)]
+        loaded = [(file.relative_to(path.parent).as_posix(), file) for file in self.sources if path in file.parents]
+        for name, found in *walked, *loaded:
             if name not in self.entries:  # as in an import, the first one wins
                 self.add_file(name, found)
 
@@ -95,7 +106,7 @@ class Selection:
             if path.is_dir():
                 name, self._top = posixpath.join(name, ""), path.resolve()
                 rules = [] if path.parts else ignore.read_above(here := Path.cwd(), ignore.repository_of(here) or here)
-                for inner, found in self._walk(path, name, rules, self._omitted):
+                for inner, found in self._walk(path, name, rules, self._omitted, False):
                     self.add_file(inner, found)
             elif path.is_file():
                 self.add_file(name, path)
@@ -130,6 +141,14 @@ class Selection:
                 inside = [name for name in self.entries if name.startswith(named)] if named.endswith("/") else [named]
                 found |= {last + name.removeprefix(named.rstrip("/")): name for name in inside}
         return found
+
+    def ignored(self) -> list[Path]:
+        """Returns the files and folders that are left out by .gitignore, unless something in them was added."""
+        added = {above for path in self.entries.values() for above in (path.absolute(), *path.absolute().parents)}
+        return [path for reason, path in self._omitted.values() if reason == IGNORED and path.absolute() not in added]
+
+    def omitted_files(self) -> set[str]:
+        return {name for name in self._omitted.keys() - self.entries.keys() if not name.endswith("/")}
 
     def notice(self) -> str:
         """Returns one line that counts the omitted files, or "" if there are none."""
@@ -171,11 +190,11 @@ class Selection:
     def _unless_tracked(self, path: Path, reason: Reason) -> Reason | None:
         return {True: None, False: reason, None: GIT_FAILED}[self._tracked.has(path)]
 
-    def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None, omitted: Omitted,
+    def _walk(self, folder: Path, prefix: str, rules: list[ignore.Rule] | None, omitted: Omitted, is_module: bool,
               is_hidden: bool = False) -> Iterator[tuple[str, Path]]:
         """Yields (name, path) for all files and empty folders below folder. Records the rest in omitted.
 
-        rules: those of the parent folders; None in an imported package.
+        rules: those of the parent folders; None: no .gitignore counts.
         is_hidden: the folder is, or one between it and the named one.
         """
         self._folders.add(folder)
@@ -185,25 +204,40 @@ class Selection:
         for path in folder.iterdir():
             name = prefix + path.name + ("/" if path.is_dir() else "")
             is_folder = name.endswith("/") and not path.is_symlink()
-            if path.name in (ignore.LITTER if rules is None else [".git"]) or is_folder and path.name == "__pycache__":
+            if path.name in (ignore.LITTER if is_module else [".git"]) or is_folder and path.name == "__pycache__":
                 continue
-            if rules and ignore.is_ignored(rules, path, is_folder):
-                omitted[name] = IGNORED, path
+            if rules and ignore.is_ignored(rules, path, is_folder) and not (is_module and self._tracked.has(path)):
+                code = list(_code_in(path, name)) if is_module else []
+                if (name, path) not in code:
+                    omitted[name] = IGNORED, path
+                is_empty &= not code
+                yield from code
             elif is_fleet_secret(path, is_entry=not path.is_symlink()):
                 omitted[name] = SECRET, path
-            elif reason := self._judge_hidden(path, is_hidden, is_in_module=rules is None):
+            elif reason := self._judge_hidden(path, is_hidden, is_module):
                 if path.name not in ignore.LITTER:
                     omitted[name] = reason, path
             elif is_folder:
                 is_empty = False
-                yield from self._walk(path, name, rules, omitted, is_hidden or path.name.startswith("."))
+                yield from self._walk(path, name, rules, omitted, is_module, is_hidden or path.name.startswith("."))
             elif path.is_file():
                 is_empty = False
                 yield name, path
-            else:
+            elif os.path.lexists(path):
                 omitted[name] = FOLDER_LINK if name.endswith("/") else SPECIAL, path
         if is_empty and prefix:
             yield prefix, folder
+
+
+def _code_in(path: Path, name: str) -> Iterator[tuple[str, Path]]:
+    if not name.endswith("/"):
+        if CODE.fullmatch(path.name) and path.is_file():
+            yield name, path
+    elif not path.name.startswith((".", "__pycache__")) and not path.is_symlink():
+        with os.scandir(path) as entries:  # there may be many uploads
+            inner = [(one.name, one.is_dir()) for one in entries if one.is_dir() or CODE.fullmatch(one.name)]
+        for inner_name, is_folder in inner:
+            yield from _code_in(path / inner_name, name + inner_name + "/" * is_folder)
 
 
 def _clash(name: str, one: Path, other: Path) -> ValueError:

@@ -22,6 +22,7 @@ import tarfile
 import types
 import warnings
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from .._pickles.records import closed_rights
@@ -53,14 +54,15 @@ def check(paths: Iterable[Path]) -> None:
 
 
 def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | None = None,
-            collects: bool = False) -> bytes:
+            collects: bool = False, chosen: Selection | None = None) -> bytes:
     """Returns a tar with the paths that the user named, the imported modules, and the runtime for calls.
 
     What exceeds the limits of data is added to data instead. The same files give the same tar. Warns about omitted
     files. ValueError: two files would have the same name, or the files are too large.
     collects: the calls collect their files, so the user's files keep the order of their times, and stay private.
+    chosen: empty; gets the selected files.
     """
-    chosen, data = Selection(), data or Data()
+    chosen, data = chosen or Selection(), data or Data()
     chosen.add_file(RUNNER, PACKAGE / "_worker/call.py")
     runtime = _package("cloudpickle"), PACKAGE
     for module in [*runtime, *sorted(modules, key=_import_order)]:
@@ -80,8 +82,13 @@ def _divide(chosen: Selection, code: dict[str, bool], data: Data, collects: bool
     aliases: dict[str, list[str]] = {}
     for alias, name in sorted(chosen.aliases().items()):
         aliases.setdefault(name, []).append(alias)
-    data.files = [split.File(name, path.absolute(), aliases.get(name, ()))
-                  for name, path in sorted(chosen.entries.items()) if name not in code and not name.endswith("/")]
+    data.files = []
+    for name, path in sorted(chosen.entries.items()):
+        try:
+            if name not in code and not name.endswith("/"):
+                data.files.append(split.File(name, path.absolute(), aliases.get(name, ())))
+        except FileNotFoundError:  # since it was listed, as the journal of a database does
+            del chosen.entries[name]
     timed = [name for name in chosen.entries if collects and not code.get(name) and not name.endswith("/")]
     if split.may_fit(data.files, data.limits):
         whole, entries = _tar(chosen, code, _times(chosen.entries, timed, ()), without=(), returning=timed)
@@ -115,8 +122,10 @@ def _tar(chosen: Selection, code: dict[str, bool], mtimes: dict[str, int], witho
     with tarfile.open(fileobj=packed, mode="w", format=tarfile.PAX_FORMAT) as tar:
         for name, path in sorted(chosen.entries.items()):
             if name not in without:
-                _add_path(tar, name, path, mtimes.get(name, 0), is_code=with_bytecode and name in code,
-                          is_runtime=code.get(name, False), may_return=name in returning)
+                with suppress(FileNotFoundError):  # it has gone since it was listed
+                    _add_path(tar, name, path, chosen.sources.get(path), mtimes.get(name, 0),
+                              is_code=with_bytecode and name in code, is_runtime=code.get(name, False),
+                              may_return=name in returning)
         for alias, name in sorted(chosen.aliases().items()):
             if name not in without:
                 _add_alias(tar, alias, name)
@@ -133,11 +142,11 @@ def own_modules() -> set[Path]:
             if name == "__mp_main__" and not str(file).endswith(".py"):  # a command such as bin/uvicorn
                 continue
             places = [file] if file else getattr(module, "__path__", [])  # a folder without __init__.py
-            found |= {Path(place) for place in places if os.path.exists(place) and not _is_installed(place)}
+            found |= {Path(place) for place in places if os.path.exists(place) and not is_installed(place)}
     return {path.parent if path.name == "__init__.py" else path for path in found}
 
 
-def _is_installed(file: str) -> bool:
+def is_installed(file: str) -> bool:
     path = Path(file)
     return (not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, _libraries()))
             or any(map(path.resolve().is_relative_to, _libraries())))
@@ -237,14 +246,15 @@ def _warn_of_stale_data(untimed: dict[str, Path]) -> None:
                       "if it is out of date, make it again", stacklevel=2)
 
 
-def _add_path(tar: tarfile.TarFile, name: str, path: Path, mtime: int, *, is_code: bool, is_runtime: bool,
-              may_return: bool) -> None:
+def _add_path(tar: tarfile.TarFile, name: str, path: Path, source: bytes | None, mtime: int, *, is_code: bool,
+              is_runtime: bool, may_return: bool) -> None:
+    """source: takes the place of the file."""
     if name.endswith("/"):
         _add_folder(tar, name)
         return
-    data = path.read_bytes()
+    data = path.read_bytes() if source is None else source
     refuse_secret_text(path, data)
-    mode = path.stat().st_mode
+    mode = path.stat().st_mode if source is None or path.exists() else 0o644
     closed = closed_rights(mode) if may_return else 0
     _add(tar, name, data, (0o755 if mode & stat.S_IXUSR else 0o644) & ~closed, mtime)
     if is_code and name.endswith(".py") and (code := _compiled(data, name, path if is_runtime else None)):

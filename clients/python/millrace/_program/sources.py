@@ -2,13 +2,12 @@
 """Decides which of the program's own files the calls need, and when they must be sent again. program.py packs them.
 
 Workers should run the code that this process runs. So a module is sent again when it was reloaded, not when its file
-was saved. Any other file is sent again when it has changed.
+was saved (imported.py). Any other file is sent again when it has changed.
 """
 from __future__ import annotations
 
 import functools
 import hashlib
-import importlib.machinery
 import importlib.util
 import io
 import os
@@ -18,29 +17,30 @@ import tarfile
 import threading
 import time
 import types
-import weakref
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from typing import Any
 
 from .._pickles import hazards
-from .._pickles.mentions import all_code, imports_of
+from .._pickles.mentions import imports_of
 from .._pickles.records import Setup
 from . import program
 from .data import Data, DataSender
-from .files import is_address, is_ignored_by_git, name_of
+from .files import Selection, is_address, is_ignored_by_git, is_ignored_data, name_of
+from .imported import compiled, modules_in, source_of
 
-# Per module: its __spec__, which a reload replaces, and the checksum of its source when it was first sent.
-_first_sent: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()
+Stamps = dict[str, tuple[int, ...]]  # by file
+
 files_lock = threading.RLock()  # collect= writes no temporary file into a folder while that is being packed
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=lambda: globals().update(files_lock=threading.RLock()))
 
 
 class Archive:
-    def __init__(self, files: set[Path], imported: set[Path], large: Data, collects: bool) -> None:
-        self.data, self.large = program.archive(files, imported, large, collects), large
+    def __init__(self, files: set[Path], imported: set[Path], large: Data, collects: bool,
+                 sources: Mapping[Path, bytes]) -> None:
+        self.chosen = Selection(sources)
+        self.data, self.large = program.archive(files, imported, large, collects, self.chosen), large
         self.digest = hashlib.sha256(self.data).hexdigest()
         self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
         self.has_text = functools.cache(self.data.__contains__)
@@ -72,7 +72,7 @@ class Version:
     modules    the own modules that are loaded, by name
     new_data   returns the Data for an archive
     collects   as for program.archive()
-    is_strict  refuses a module that was edited after its import
+    is_strict  refuses a module whose imported source is not known
     """
 
     folder = ""  # as in StoredVersion
@@ -80,7 +80,9 @@ class Version:
     def __init__(self, files: set[Path], imported: set[Path], modules: dict[str, types.ModuleType],
                  new_data: Callable[[], Data], collects: bool, is_strict: bool) -> None:
         self.imported, self.modules, self._files, self._new_data = imported, modules, files, new_data
-        self.paths, self._collects, self._is_strict = files | imported, collects, is_strict
+        self.paths, self._collects = files | imported, collects
+        self.sources = {Path(str(module.__file__)): source for module in modules.values()
+                        if (source := source_of(module, is_strict)) is not None}
         self.packed_at = time.time()  # for the first time
         self.absent: set[str] = set()  # paths that lookups.py has found not to have existed then
         self.main_file = os.path.abspath(getattr(sys.modules["__main__"], "__file__", None) or "-")
@@ -90,6 +92,7 @@ class Version:
                          if not path.is_absolute() or os.path.abspath(path) not in self._loaded]
         self._lock = threading.Lock()
         self.may_be_stale = False  # a call was submitted since the files were last checked
+        self._ignored: set[str] = set()  # files and folders of packages that stay here, and are not watched
         self._pack(self._stamps())
 
     def is_reloaded(self) -> bool:
@@ -103,7 +106,8 @@ class Version:
             if self.may_be_stale:
                 self.may_be_stale = False  # cleared first: a call may be submitted meanwhile
                 try:
-                    if (stamps := self._stamps()) != self._packed_stamps:
+                    if (stamps := self._stamps()) != self._packed_stamps and (
+                            stamps := self._without_ignored(stamps)) != self._packed_stamps:
                         self._pack(stamps)
                 except BaseException:
                     self.may_be_stale = True  # else the next job would run with the old files
@@ -114,20 +118,27 @@ class Version:
         """Returns the last archive without checking the files for changes."""
         return self._archive
 
-    def _pack(self, stamps: dict[str, tuple[int, ...]]) -> None:
-        for module in self.modules.values():
-            if self._is_strict and _is_edited(module):
-                raise hazards.difference(f"{module.__file__} has changed since it was imported. The fleet would run "
-                                         "the new code and this process the old: call "
-                                         f"importlib.reload({module.__name__}), or restart the program.")
+    def _pack(self, stamps: Stamps) -> None:
         with files_lock:
-            self._archive = Archive(self._files, self.imported, self._new_data(), self._collects)
-            self._packed_stamps = stamps
+            self._archive = Archive(self._files, self.imported, self._new_data(), self._collects, self.sources)
+        self._ignored = set(map(str, self._archive.chosen.ignored()))
+        self._packed_stamps = {file: stamp for file, stamp in stamps.items() if not self._is_ignored(file)}
 
-    def _stamps(self) -> dict[str, tuple[int, ...]]:
+    def _is_ignored(self, file: str) -> bool:
+        return bool(self._ignored) and not self._ignored.isdisjoint(map(str, (file, *Path(file).parents)))
+
+    def _without_ignored(self, stamps: Stamps) -> Stamps:
+        """A site may keep adding files to its package, such as uploads and the journals of a database."""
+        for file in stamps.keys() - self._packed_stamps.keys():
+            is_named = any(Path(file).is_relative_to(named.absolute()) for named in self._files)
+            if not is_named and is_ignored_data(Path(file)):
+                self._ignored.add(file)
+        return {file: stamp for file, stamp in stamps.items() if file not in self._ignored}
+
+    def _stamps(self) -> Stamps:
         """Returns inode, size and times of each file, except loaded modules, to detect writes."""
-        stamps: dict[str, tuple[int, ...]] = {}
-        files = (file for path in self._watched for file in _files_below(path))
+        stamps: Stamps = {}
+        files = (file for path in self._watched for file in _files_below(path, self._ignored))
         for file in (file for file in files if os.path.abspath(file) not in self._loaded):
             with suppress(OSError):  # removed meanwhile, or a dangling link
                 status = os.stat(file)
@@ -220,7 +231,7 @@ class Sources:
             if not version or is_reloaded or self._module_count != len(sys.modules) or not imports <= self._imports:
                 count, imports = len(sys.modules), imports | self._imports
                 loaded = program.own_modules()
-                modules = _modules_in(loaded)
+                modules = modules_in(loaded)
                 if not version or is_reloaded or modules != version.modules or imports != self._imports:
                     editable = {place for path in self._editable - self._ignored for place in _preferred(path)}
                     paths = loaded | editable | _imported_later(imports, modules, editable - loaded, self._ignored)
@@ -231,13 +242,6 @@ class Sources:
             if has_new_files:
                 version.may_be_stale = True
             return version
-
-
-def _modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
-    """Returns the loaded modules in these paths, except this package, which looks like an own module in a checkout."""
-    names = set(map(_name_of, paths)) - {program.PACKAGE.name}
-    return {name: module for name, module in list(sys.modules.items())
-            if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
 
 
 def _preferred(editable: Path) -> list[Path]:
@@ -277,39 +281,19 @@ def _own_places(name: str) -> list[Path]:
     except (ImportError, ValueError):
         return []
     places = (spec.submodule_search_locations or [spec.origin or ""]) if spec else []
-    return [Path(place) for place in places if os.path.exists(place) and not program._is_installed(place)]
+    return [Path(place) for place in places if os.path.exists(place) and not program.is_installed(place)]
 
 
-def _files_below(path: Path) -> Iterator[str]:
+def _files_below(path: Path, skipped: Container[str] = ()) -> Iterator[str]:
     if not path.is_dir():
         yield str(path)
     for folder, inner, names in os.walk(path):
-        inner[:] = [name for name in inner if name not in (".git", "__pycache__")]
-        yield from (os.path.join(folder, name) for name in names)
+        inner[:] = [name for name in inner if name not in (".git", "__pycache__")
+                    and os.path.join(folder, name) not in skipped]
+        yield from (file for name in names if (file := os.path.join(folder, name)) not in skipped)
 
 
 def _compiled(file: str) -> types.CodeType | None:
-    with suppress(OSError, SyntaxError, ValueError):
-        if file.endswith(".py"):
-            return compile(Path(file).read_bytes(), file, "exec", dont_inherit=True)
+    with suppress(OSError):
+        return compiled(Path(file).read_bytes(), file) if file.endswith(".py") else None
     return None
-
-
-def _is_edited(module: types.ModuleType) -> bool:
-    """Whether the module's file differs from what was sent before, or from the functions that are loaded."""
-    spec, file = getattr(module, "__spec__", None), getattr(module, "__file__", "")
-    if not spec or type(spec.loader) is not importlib.machinery.SourceFileLoader or not os.path.isfile(file):
-        return False
-    digest = hashlib.sha256(Path(file).read_bytes()).digest()
-    if module in _first_sent and _first_sent[module][0] is spec:
-        return _first_sent[module][1] != digest
-    values = list(vars(module).values())
-    values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
-    functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
-    code = _compiled(file)
-    written = set(all_code(code)) if code else set()
-    names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
-    if any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions):
-        return True
-    _first_sent[module] = spec, digest
-    return False

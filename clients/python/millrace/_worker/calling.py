@@ -36,6 +36,7 @@ import sys
 import time
 import traceback
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .. import rebuild
@@ -59,6 +60,7 @@ class Outcome(NamedTuple):
     parts: Sequence[bytes | memoryview]  # the pickle, then its buffers
     cpu: float = 0
     cause: str = ""  # of a call that raised: the exception in one line
+    text: str = ""  # and its traceback
 
 
 class Answer(NamedTuple):
@@ -66,6 +68,7 @@ class Answer(NamedTuple):
     is_last: bool  # this process should get no more jobs
     files: Iterable[bytes] = ()  # the rest of the result
     file_bytes: int = 0
+    failure: str = ""  # "failed" or "again", if the parts are no result (docs/reference/kept-process.md)
 
 
 class Runner:
@@ -198,10 +201,16 @@ class Runner:
             self._watcher.keep()
             start, start_cpu = time.perf_counter(), time.process_time()
         try:
-            parts = main.dump(function(*args, **kwargs))
+            parts = main.dump(self._call(function, args, kwargs))
         except BaseException as error:  # even SystemExit must not stop the other calls
             return self._failure(error, time.perf_counter() - start)
         return Outcome(True, time.perf_counter() - start, parts, time.process_time() - start_cpu)
+
+    def _call(self, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        if not rebuild.around:
+            return rebuild.awaited(function(*args, **kwargs))
+        with rebuild.around(rebuild.current or rebuild.CurrentCall("", 1)):
+            return rebuild.awaited(function(*args, **kwargs))
 
     def _open(self, definitions: Sequence[Any], parts: list[Part], buffers: list[Part],
               values: Sequence[Packed] = ()) -> rebuild.Unpickler:
@@ -219,7 +228,7 @@ class Runner:
             frames = frames.tb_next
         text = "".join(traceback.format_exception(type(error), error, frames))
         data = pickle.dumps((self._main.dump_exception(error), text))
-        return Outcome(False, seconds, [data], cause=raised.cause_of(error, self._is_out_of_memory))
+        return Outcome(False, seconds, [data], cause=raised.cause_of(error, self._is_out_of_memory), text=text)
 
 
 class Mappings:
@@ -274,3 +283,9 @@ def take_own_cloudpickle(version: str) -> None:
     if getattr(sys.modules.get("cloudpickle"), "__version__", version) != version:
         for name in [name for name in sys.modules if name.partition(".")[0] == "cloudpickle"]:
             del sys.modules[name]
+
+
+def flush_output() -> None:
+    for stream in sys.stdout, sys.stderr:
+        with suppress(Exception):  # a call may have closed or replaced it
+            stream.flush()

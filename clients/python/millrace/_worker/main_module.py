@@ -127,7 +127,7 @@ class MainModule:
         return Loaded(initializer, used, settings, aliases)
 
     def _initialize(self, initializer: Callable[[], Any], used: Sequence[str]) -> None:
-        initializer()
+        rebuild.awaited(initializer())
         for key, value in self._variables():
             if (sent := self._sent.get(key)) and sent.checksum.has_sample and (key[0] or key[1] in used):
                 self._changed[key] = value  # its changes may have missed the sample

@@ -16,26 +16,21 @@ from a local one. Two pickles follow. One has for each call
 The other has "origin" and "states", as far as a reader needs them. The result repeats all this because the fleet keeps
 the input only of a job that has not completed. Collected files come last.
 
-A spawned call (spawning.py) is a pack of one call in the body of its job, with "is_spawned" and empty arguments.
-
 Other releases read both formats. 0.3.0 wrote no origin, no states, and no values in the arguments.
 """
 from __future__ import annotations
 
 import functools
-import io
 import pickle
 import re
-import sys
 from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any
 
-from .. import rebuild
 from .._pickles.portable import Copies
 from .._pickles.state import shortened
 from .calling import Answer, Mappings, Outcome, Runner
 
-PACK_FILE = re.compile(r"calls-(\d+)-(\d+)")
+PACK_FILE = re.compile(r"(?:calls|spawned)-(\d+)-(\d+)")
 
 
 def find_pack(files: Iterable[str]) -> tuple[str, slice]:
@@ -48,9 +43,7 @@ class NamedRunner(Runner):
     def run_job(self, files: Mapping[str, int], start: float) -> Answer:
         name, own = find_pack(files)
         head, entries = self._begin_job(files, name)
-        self._runs, rebuild.is_spawned = self._runs[own], head.get("is_spawned", False)
-        if rebuild.is_spawned and isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.closed:
-            sys.stdout.reconfigure(line_buffering=True)  # others read its output while it runs, or after it was killed
+        self._runs = self._runs[own]
         outcomes: list[Outcome] = []
         notes, copies, has_run_out = [], Copies(of_arguments=False), False
         read = functools.cache(lambda span: bytes(Mappings(files).view(span)))
@@ -68,6 +61,11 @@ class NamedRunner(Runner):
         observed = self._observe(outcomes, is_late=False)
         observed["variables"] = shortened(observed["variables"])
         about = _about_sender(head, observed, outcomes, self._environ.initial)
+        return self._answer(head, outcomes, start, is_last, observed, (notes, about))
+
+    def _answer(self, head: dict[str, Any], outcomes: list[Outcome], start: float, is_last: bool,
+                observed: dict[str, Any], trailer: tuple[list[Any], dict[str, Any]]) -> Answer:
+        notes, about = trailer
         answer = self._end_job(outcomes, start, is_last,
                                observed | {"setup": head["setup"], "is_doubtful": any(about.values())})
         answer.parts.extend(pickle.dumps(one, protocol=5) for one in (notes, about))
@@ -82,9 +80,10 @@ def _kept(read: Callable[[Any], bytes], parts: list[Any], buffers: list[Any], va
 
 def _about_sender(head: dict[str, Any], observed: dict[str, Any], outcomes: list[Outcome],
                   given: Collection[str]) -> dict[str, Any]:
-    """given: the job's environment variables. If the sender's value is secret, the one that the job was given counts."""
+    """given: the job's environment variables. If the sender's value is secret, the given one counts."""
     use, read = observed["files"], observed["missing"]
-    states = [(dict(variables.items() - observed["variables"]),
+    here = dict(observed["variables"])
+    states = [({place: number for place, number in variables.items() if here.get(place, number) != number},
                frozenset(name for name in read.keys() & environment.keys()
                          if (name not in given if environment[name] is None else environment[name] != read[name])))
               for variables, environment in head["states"]]

@@ -9,14 +9,15 @@ import sys
 import threading
 import time
 from collections.abc import Iterable
-from contextlib import suppress
 from itertools import chain
 
-from .calling import Answer, Runner
+from .. import rebuild
+from .calling import Answer, Runner, flush_output
 from .upgrades import Upgrades
 
 DESCRIPTORS_MAX = 32
 LINE_BYTES = 65536
+IDLE_SECONDS = 60  # after which the client of submit() or of a map has probably ended
 
 
 def main(source: str, target: str, start: float) -> None:
@@ -39,12 +40,13 @@ def run_once(source: str, target: str, start: float) -> None:
 
 
 def serve(descriptor: int, start: float) -> None:
-    import socket  # a process for one job does not need it
+    import select  # a process for one job needs neither
+    import socket
     runner, is_first, upgrades = None, True, Upgrades()
     with socket.socket(fileno=descriptor) as jobs:
         jobs.set_inheritable(False)
         jobs.settimeout(None)
-        while True:
+        while is_first or rebuild.is_spawned or select.select([jobs], [], [], IDLE_SECONDS)[0]:
             line, descriptors, _, _ = socket.recv_fds(jobs, LINE_BYTES, DESCRIPTORS_MAX)
             if not line or not is_first and upgrades.is_outdated():  # the worker gives the job to a new process
                 return
@@ -52,7 +54,9 @@ def serve(descriptor: int, start: float) -> None:
                 line += jobs.recv(LINE_BYTES) or sys.exit("the worker closed its socket within a job")
             for one in descriptors:
                 os.set_inheritable(one, False)
-            files = dict(zip(json.loads(line)["files"], descriptors))
+            job = json.loads(line)
+            files = dict(zip(job["files"], descriptors))
+            rebuild.current = rebuild.CurrentCall(job["job"], job["attempt"])
             runner = runner or _runner(files)
             answer = runner.run_job(files, start if is_first else time.perf_counter())
             for one in descriptors:
@@ -67,7 +71,10 @@ def serve(descriptor: int, start: float) -> None:
 
 
 def _runner(files: Iterable[str]) -> Runner:
-    """A process gets only jobs of a named map, or only others."""
+    """A process gets only spawned calls, only jobs of a named map, or only others."""
+    if "spawned-0-1" in files:
+        from .spawned_calling import SpawnedRunner
+        return SpawnedRunner()
     if not any(name.startswith("calls-") for name in files):
         return Runner()
     from .named_calling import NamedRunner
@@ -76,11 +83,6 @@ def _runner(files: Iterable[str]) -> Runner:
 
 def _framed(answer: Answer) -> list[bytes | memoryview]:
     length = sum(map(len, answer.parts))
-    parts = [b"%d%s\n" % (length + answer.file_bytes, b" last" if answer.is_last else b""), *answer.parts]
+    word = answer.failure or "last" * answer.is_last
+    parts = [f"{length + answer.file_bytes} {word}".rstrip().encode() + b"\n", *answer.parts]
     return parts if length > LINE_BYTES and length / len(parts) > 4096 else [b"".join(parts)]  # few system calls
-
-
-def flush_output() -> None:
-    for stream in sys.stdout, sys.stderr:
-        with suppress(Exception):  # a call may have closed or replaced it
-            stream.flush()

@@ -28,8 +28,9 @@ SCAN_FILES, SCAN_SHARE = 100, 20  # scans of more files than this take at most 1
 RUNTIME = "millrace", "cloudpickle"  # folders that every program has
 EVENTS = {"open", "os.listdir", "os.scandir", "glob.glob/2", "pathlib.Path.glob", "pathlib.Path.rglob",
           "tempfile.mkstemp", "tempfile.mkdtemp", "os.rename"}
-# After these, any file may have changed.
-UNSEEN_WRITES = {"os.system", "subprocess.Popen", "os.posix_spawn", "os.fork", "sqlite3.connect", "os.remove"}
+STARTS = {"os.system", "subprocess.Popen", "os.posix_spawn", "os.fork"}
+STARTERS = {"os", "subprocess", "multiprocessing", "concurrent"}  # modules that start a process for their caller
+UNSEEN_WRITES = STARTS | {"sqlite3.connect", "os.remove"}  # after these, any file may have changed
 # Modules that access a path on behalf of their caller.
 HELPERS = {"os", "genericpath", "posixpath", "pathlib", "glob", "configparser", "codecs", "fileinput", "contextlib",
            "tokenize"}
@@ -87,6 +88,9 @@ class Watcher:
         self.call = 0  # the place of the running call in its job
         self._written: dict[str, set[int]] = {}  # the calls in which Python has opened each name for writing
         self.writers: list[int] | None = None  # as in records.Report, after report()
+        self.has_started_process = False  # set when the program's own code does
+        writable = filter(None, os.environ.get("MILLRACE_WRITABLE", "").split(":"))
+        self._shared = MACHINE + tuple(os.path.join(one, "") for one in writable)
         self._beside = self._list_beside()
         self._temporary = os.path.join(os.environ.get("TMPDIR", "/tmp"), "")
         self._scratch: set[str] = set()  # what the module tempfile has made there
@@ -217,6 +221,10 @@ class Watcher:
         return audit
 
     def _note(self, event: str, arguments: tuple[Any, ...], frame: types.FrameType) -> None:
+        if event in STARTS:
+            while frame.f_back and _package(frame) in STARTERS:
+                frame = frame.f_back
+            self.has_started_process |= _is_own(frame)
         if event in UNSEEN_WRITES:
             if event != "os.remove" or os.path.abspath(os.fsdecode(arguments[0])).startswith(self.folder + "/"):
                 self._expect_writes()
@@ -269,7 +277,9 @@ class Watcher:
         self._note_writer(path)
         if not (caller := _caller(frame)) or _package(caller) == "tempfile":  # it gives open() the name of a folder
             return
-        if not _is_readable(folder := os.path.dirname(path)) and not path.startswith(("/dev/", "/proc/")):
+        if path.startswith(self._shared) and not path.startswith("/dev/shm/"):
+            return
+        if not _is_readable(folder := os.path.dirname(path)):
             self._note_missing(folder.removeprefix(self.folder + "/"), frame)
         elif path.startswith(("/tmp/", "/dev/shm/")) and not path.startswith((self.folder + "/", self._temporary)):
             above = itertools.accumulate(path.split("/"), "{}/{}".format)
@@ -277,7 +287,7 @@ class Watcher:
                 self._in_temporary.add(path)
 
     def _note_missing(self, path: str, frame: types.FrameType) -> None:
-        if path and len(self._missing) < NOTES_MAX and not path.startswith(MACHINE) and (caller := _caller(frame)):
+        if path and len(self._missing) < NOTES_MAX and not path.startswith(self._shared) and (caller := _caller(frame)):
             who = BY_PROGRAM if _is_own(caller) else FOR_PROGRAM if _was_given(path, caller) else BY_LIBRARY
             path = self._located(path)
             self._missing[path] = max(self._missing.get(path, who), who)

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keeps the source of each own module as this process has imported it.
+
+A deployment replaces the files before the old processes end, and their arguments must not reach the new code. So from
+the first Executor on, each import also reads the file for us. The bytes stay until the module is reloaded.
+"""
+from __future__ import annotations
+
+import importlib.machinery
+import sys
+import types
+import weakref
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+from .._pickles import hazards
+from .._pickles.mentions import all_code
+from . import program
+
+_read: dict[str, bytes] = {}  # by file; not yet compared with the module
+_kept: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()  # with __spec__
+
+
+class Reader:
+    """An entry of sys.meta_path that finds nothing."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, _target: object = None) -> None:
+        if name.partition(".")[0] not in sys.stdlib_module_names:
+            _read_source(importlib.machinery.PathFinder.find_spec(name, path))
+
+
+def watch() -> None:
+    """Reads the own modules that are loaded, and those that are imported from now on."""
+    if Reader not in sys.meta_path:  # type: ignore[comparison-overlap]  # a class serves as well as an instance
+        for module in modules_in(program.own_modules()).values():
+            _read_source(getattr(module, "__spec__", None))
+        sys.meta_path.insert(0, Reader)
+
+
+def modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
+    """Returns the loaded modules in these paths, except this package, which looks like an own module in a checkout."""
+    names = {path.name.partition(".")[0] for path in paths} - {program.PACKAGE.name}
+    return {name: module for name, module in list(sys.modules.items())
+            if name.partition(".")[0] in names and isinstance(module, types.ModuleType)}
+
+
+def source_of(module: types.ModuleType, is_strict: bool) -> bytes | None:
+    """None if it has no source file. is_strict: raises DiffersFromLocal if the file had changed before it was read."""
+    spec = getattr(module, "__spec__", None)
+    if not spec or not _is_source(spec):
+        return None
+    if (kept := _kept.get(module)) and kept[0] is spec:
+        return kept[1]
+    if spec.origin not in _read:
+        _read_source(spec)
+    if (source := _read.pop(spec.origin, None)) is None or not _is_code_of(module, source, spec.origin):
+        if is_strict:
+            raise hazards.difference(f"{spec.origin} has changed between its import and the first Executor(). The "
+                                     "fleet would run the new code and this process the old: call "
+                                     f"importlib.reload({module.__name__}), or restart the program.")
+        return None
+    _kept[module] = spec, source
+    return source
+
+
+def compiled(source: bytes, file: str) -> types.CodeType | None:
+    with suppress(SyntaxError, ValueError):
+        return compile(source, file, "exec", dont_inherit=True)
+    return None
+
+
+def _is_source(spec: importlib.machinery.ModuleSpec) -> bool:
+    return type(spec.loader) is importlib.machinery.SourceFileLoader
+
+
+def _read_source(spec: importlib.machinery.ModuleSpec | None) -> None:
+    if spec and spec.origin and _is_source(spec) and not program.is_installed(spec.origin):
+        with suppress(OSError):
+            _read[spec.origin] = Path(spec.origin).read_bytes()
+
+
+def _is_code_of(module: types.ModuleType, source: bytes, file: str) -> bool:
+    values = list(vars(module).values())
+    values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
+    functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
+    code = compiled(source, file)
+    written = set(all_code(code)) if code else set()
+    names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
+    return not any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions)
