@@ -34,6 +34,20 @@ static bool is_inside(const char *folder, const char *other)
     return realpath(other, real) && paths_is_within(real, folder);
 }
 
+/* A program could put a link to any other folder in the place of an inner one, and the next job would get that. */
+static const char *find_inner(const char *folder, char *const *others)
+{
+    for (; others && *others; others++) {
+        char *above = xstrdup(*others);
+        bool  is_inner = has(folder, dirname(above)) || (has(folder, *others) && !is_inside(folder, *others));
+
+        free(above);
+        if (is_inner)
+            return *others;
+    }
+    return NULL;
+}
+
 /* Returns the first of the worker's own paths that the folder would expose, or NULL. */
 static const char *find_own(const char *folder, const struct commands *environments, const struct settings *s)
 {
@@ -45,9 +59,14 @@ static const char *find_own(const char *folder, const struct commands *environme
     for (size_t i = 0; i < countof(own); i++)
         if (has(folder, own[i]))
             return own[i];
-    for (size_t at = 0; (c = commands_next(environments, &at));)
+    for (size_t at = 0; (c = commands_next(environments, &at));) {
+        const char *inner;
+
         if (has(folder, c->argv[0]))
             return c->argv[0];
+        if ((inner = find_inner(folder, c->writable)) || (inner = find_inner(folder, c->folders)))
+            return inner;
+    }
     for (size_t i = 0; i < countof(system); i++)
         if (is_inside(folder, system[i]))
             return system[i];

@@ -108,7 +108,7 @@ static const struct option up_options[] = {
     {"pools", 0, OPTION_TEXT, "LIST", "as in default:4x3G,large:16x8G,licensed; this machine serves default", 0, 0,
      NULL},
     {"tls", 0, OPTION_FLAG, NULL, "serve HTTPS, with a certificate of the fleet's own authority", 0, 0, NULL},
-    {"drop-settings", 0, OPTION_FLAG, NULL, "start without the keys, TLS, storage or retention that the last start had",
+    {"drop-settings", 0, OPTION_FLAG, NULL, "start without the keys, TLS, storage, access or retention of the last start",
      0, 0, NULL},
     {"share", 0, OPTION_FLAG, "[=HOST,..]", "let other machines join, which reach this one by these names", 0, 0, NULL},
     {"new-token", 0, OPTION_FLAG, NULL, "with --share, replace the token and all its secrets", 0, 0, NULL},

@@ -80,7 +80,7 @@ static enum outcome run_new(struct cli *cli)
 
 /* ---- names ---- */
 
-/* The gateway knows schedules by id only, and their names need not be unique. *id is owned; NULL after an error. */
+/* The gateway knows schedules by id only, and several senders may use one name. *id is owned; NULL after an error. */
 static enum outcome find_by_name(struct cli *cli, const char *name, char **id)
 {
     json_t      *answer, *each;

@@ -102,9 +102,9 @@ def _invite(folder: Folder, token: Token, name: str, env: str | None) -> None:
         raise Refused(f"{reason}; choose another name")
     if unknown := [one for one in wanted if one not in token.environments]:
         raise Refused(f"the fleet has no environment {unknown[0]!r}; it has {', '.join(token.environments) or 'none'}")
-    if opened := [one for one in wanted if one + opening.CLOSED in token.environments]:
+    if opened := [one for one in wanted if one.endswith(opening.OPEN) and opening.is_open(token.environments[one])]:
         raise Refused(f"{opened[0]} has the network or folders of `up`, which are the owner's alone; {name} gets "
-                      f"{opened[0]}{opening.CLOSED} without --env")
+                      f"{opened[0].removesuffix(opening.OPEN)} without --env")
     exposure.refuse_readable({path: "run this command in another folder"}, token.environments)
     check, before = _key_check(folder, token), invitations.read(folder)
     if not check.host:

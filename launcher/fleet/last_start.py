@@ -32,6 +32,7 @@ GUARDED = {
     "MILLRACE_PROGRAM_KEY_FILE": ("MILLRACE_API_KEY_FILE",),
     **dict.fromkeys(("MILLRACE_BUCKETS_FILE", "MILLRACE_BLOB_BUCKET", "MILLRACE_BLOB_DIR", "MILLRACE_AMQP_URL",
                      "MILLRACE_REDIS_URL", "MILLRACE_RETENTION_SECONDS", "MILLRACE_UNFETCHED_SECONDS"), ()),
+    **dict.fromkeys(("--network", "--folder"), ("MILLRACE_ENVIRONMENTS_FILE",)),  # the waiting calls need them
 }
 
 

@@ -33,7 +33,7 @@ def add_parser(verbs: "argparse._SubParsersAction[argparse.ArgumentParser]") -> 
                     help="the gateway speaks HTTPS, with a certificate of its own authority")
     up.add_argument("--detach", action="store_true", help="return once it is ready; ./run down stops it")
     up.add_argument("--drop-settings", action="store_true",
-                    help="start without the keys, TLS, storage or retention that the last start had")
+                    help="start without the keys, TLS, storage, access or retention of the last start")
     share.add_arguments(up)
     sandbox.add_argument(up)
     in_place.add_argument(up)

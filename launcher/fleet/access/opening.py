@@ -4,11 +4,12 @@
 import argparse
 import os
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from fleet.folder import Refused
 
-CLOSED = "-closed"  # ends the name of the copy that colleagues get
+OPEN = "-open"  # on a shared fleet, ends the name of the copy that has the network and the folders
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -22,6 +23,8 @@ def fields(options: argparse.Namespace, is_listed_by_up: bool) -> dict[str, Any]
     for folder in options.folder or ():
         if not os.path.isdir(folder):
             raise Refused(f"--folder {folder} is no folder; create it first")
+        if outer := [one for one in options.folder if Path(one).resolve() in Path(folder).resolve().parents]:
+            raise Refused(f"--folder {outer[0]} includes {folder}; leave that one out")
     added = {name: value for name, value in (("network", options.network), ("writable", options.folder)) if value}
     if added and not is_listed_by_up:
         raise Refused('--network and --folder apply to the environments that `up` lists itself. In your '
@@ -34,6 +37,7 @@ def is_open(entry: Mapping[str, Any]) -> bool:
 
 
 def apply(found: Mapping[str, dict[str, Any]], added: Mapping[str, Any], is_shared: bool) -> dict[str, dict[str, Any]]:
-    """The open entries come first, because clients take the first that fits."""
-    opened = {name: {**entry, **added} if "interpreter" in entry else entry for name, entry in found.items()}
-    return opened | {name + CLOSED: entry for name, entry in found.items() if is_shared and is_open(opened[name])}
+    """On a shared fleet the old names stay closed, because colleagues' keys and waiting jobs have them. The open copies
+    come first, because clients take the first that fits."""
+    opened = {name: {**entry, **added} for name, entry in found.items() if added and "interpreter" in entry}
+    return {**{name + OPEN: entry for name, entry in opened.items()}, **found} if is_shared else {**found, **opened}

@@ -19,7 +19,6 @@ from python_client import millrace
 def test_the_owner_alone_reaches_network_and_folder(tmp_path, monkeypatch):
     def work():
         socket.create_connection(address).close()
-        assert not (media / "report").exists()
         (media / "report").write_text("stored")
 
     (media := tmp_path / "media").mkdir()
@@ -30,15 +29,18 @@ def test_the_owner_alone_reaches_network_and_folder(tmp_path, monkeypatch):
         address = database.getsockname()
         try:
             local.up()
-            assert "owner's alone" in launch("invite", "guest", "--data", local.data, "--env", "python3").stderr
+            assert "owner's alone" in launch("invite", "guest", "--data", local.data, "--env", "python3-open").stderr
             assert not launch("invite", "guest", "--data", local.data).returncode
             with pytest.raises(PermissionError, match="--network"):
-                millrace.Executor(key="@guest.invitation").spawn(work).result(120)
+                millrace.Executor(key="@guest.invitation", env="python3").spawn(work).result(120)
             with pytest.raises(millrace.Refused):
-                millrace.Executor(key="@guest.invitation", env="python3").spawn(work)
+                millrace.Executor(key="@guest.invitation", env="python3-open").spawn(work)
             monkeypatch.setenv("XDG_CONFIG_HOME", local.data + ".config")
             millrace.Executor(local.url).spawn(work).result(120)
             assert (media / "report").read_text() == "stored"
+            local.stop()
+            again = launch("up", "--data", local.data, "--share=127.0.0.1", "--detach")
+            assert f"the last one had: --folder {media} --network" in again.stderr
         finally:
             local.end()
 
@@ -86,3 +88,14 @@ def test_a_program_changes_only_the_writable_folder_and_cleans_up_after_a_cancel
         assert [path.name for path in pathlib.Path(media).iterdir()] == ["done"] and not (tmp_path / "beside").exists()
     finally:
         worker.stop()
+
+
+@pytest.mark.parametrize("more", [{"writable": ["{media}", "{media}/inner"]}, {"writable": ["{media}/.."]},
+                                  {"writable": ["{media}"], "folders": ["{media}/inner"]}, {"writable": ["/etc"]}])
+def test_a_worker_refuses_a_writable_folder_that_has_what_it_uses(no_workers, more, tmp_path):  # noqa: F811
+    (tmp_path / "media/inner").mkdir(parents=True)
+    more = {key: [path.format(media=tmp_path / "media") for path in paths] for key, paths in more.items()}
+    entries = json.loads(no_workers.listed.read_text())
+    (tmp_path / "list").write_text(json.dumps({name: entry | more for name, entry in entries.items()}))
+    worker = no_workers.start_worker(wait=False, MILLRACE_KINDS="run", MILLRACE_ENVIRONMENTS_FILE=tmp_path / "list")
+    assert worker.wait(60) and "would let programs change" in worker.log()
