@@ -96,13 +96,15 @@ class Executor(concurrent.futures.Executor):
                                 Variables({} if variables is None else variables), progress,
                                 None if collect is False else _folder(collect), collect is False,
                                 not accept_differences)
-        self._packages, self._limit, self._retry_on = packages, max_workers, errors_of(retry_on)
+        self._limit, self._retry_on = max_workers, errors_of(retry_on)
+        self._packages = functools.cache(lambda: None if packages is None else requirements.read(packages))
         self._url, self._patience = url, seconds_of(patience)
         self._access = url or os.environ.get("MILLRACE_URL"), key or os.environ.get("MILLRACE_API_KEY")
         self._last: Session | None = None
         self._locks: dict[int, threading.RLock] = {}  # by process; made late, because gevent may patch the class first
         self._is_closed = False
-        if "millrace_worker" not in sys.modules:
+        if "millrace_worker" not in sys.modules:  # a worker imports the module that has this line, without its files
+            self._packages()
             imported.watch()
 
     def __reduce__(self) -> NoReturn:
@@ -115,10 +117,9 @@ class Executor(concurrent.futures.Executor):
                 if not self._is_connected():
                     if self._is_inline():
                         raise MillraceError("MILLRACE_URL=inline serves only spawn(), submit() and maps without a name")
-                    packages = None if self._packages is None else requirements.read(self._packages)
                     url, key = self._access
                     client = Client(None if url == INLINE else url, key, patience=self._patience)
-                    self._last = Session(client, self._options._replace(packages=packages), self._limit)
+                    self._last = Session(client, self._options._replace(packages=self._packages()), self._limit)
         return cast(Session, self._last)
 
     def _is_connected(self) -> bool:

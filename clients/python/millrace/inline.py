@@ -14,7 +14,7 @@ import types
 import uuid
 from collections.abc import Callable, Mapping
 from contextlib import nullcontext
-from typing import Any, cast
+from typing import Any, NoReturn, cast
 
 from . import rebuild
 from ._executor.named_sending import name_of
@@ -23,7 +23,7 @@ from ._pickles.records import Call, Outcome
 from ._worker.raised import cause_of
 from .current import inline_call
 from .durations import Duration
-from .errors import JobFailed, UnknownCall
+from .errors import JobFailed, MillraceError, Refused, UnknownCall
 from .futures import Future
 from .job import Job
 from .spawned import SpawnedCall
@@ -31,14 +31,26 @@ from .spawned import SpawnedCall
 INLINE = "inline"
 ATTEMPTS = 3  # as on a fleet
 
-_calls: dict[str, InlineCall] = {}  # of all executors, by id and by idempotency key
+_calls: dict[str, InlineCall] = {}  # of all executors, by id
+_keys: dict[str, tuple[tuple[str, bytes], InlineCall]] = {}  # by idempotency key: label and arguments, and the call
+
+
+def forget() -> None:
+    """Forgets all calls and their idempotency keys. Call it between tests that use the same keys."""
+    _calls.clear()
+    _keys.clear()
+
+
+class NoClient:
+    def __getattr__(self, name: str) -> NoReturn:
+        raise MillraceError("an inline call has no job on a fleet; what it prints goes to this process's output")
 
 
 class InlineCall(SpawnedCall[Any]):
     """Has ended. Its `job` has only a record."""
 
     def __init__(self, record: dict[str, Any], outcome: Outcome) -> None:
-        super().__init__(cast(Any, None), Job(cast(Any, None), record))
+        super().__init__(cast(Any, None), Job(cast(Any, NoClient()), record))
         self._outcome = outcome
 
     def refresh(self) -> InlineCall:
@@ -59,13 +71,18 @@ class InlineCalls:
         self._initializer, self._around, self._defaults = initializer, around, defaults
 
     def spawn(self, call: Call, options: CallOptions) -> SpawnedCall[Any]:
-        if options.key is not None and (first := _calls.get(f"key {options.key}")):
-            return first
         given = {**self._defaults, **options.parameters}
+        if given.get("priority") not in (None, "high", "normal", "low"):
+            raise Refused(400, "bad-parameter", "priority must be high, normal or low")
         data, earlier = _dump((call.arguments, call.named))
         _dump(call.function)
-        earlier += [self.find(id) for id in (given.get("after") or "").split(",") if id and not given.get("after_any")]
         label = given.get("label") or name_of(call.function)
+        if options.key is not None and (first := _keys.get(options.key)):
+            if first[0] != (label, data):
+                raise Refused(422, "key-reused", "another call has this idempotency_key; between tests, call "
+                                                 "millrace.inline.forget()")
+            return first[1]
+        earlier += [self.find(id) for id in (given.get("after") or "").split(",") if id and not given.get("after_any")]
         record: dict[str, Any] = {"id": str(uuid.uuid4()), "label": label, "attempt": 0}
         if failed := [one.id for one in earlier if one.state == "failed"]:
             error = JobFailed(record["id"], "after-failed", f"the call {failed[0]}, which it waited for, has failed")
@@ -74,7 +91,9 @@ class InlineCalls:
             outcome = self._try(call.function, data, record, options, int(given.get("attempts") or ATTEMPTS))
         record.update({"state": "failed"} if outcome.error else dict(state="completed", progress=1))
         spawned = _calls[record["id"]] = InlineCall(record, outcome)
-        return spawned if options.key is None else _calls.setdefault(f"key {options.key}", spawned)
+        if options.key is not None:
+            _keys[options.key] = (label, data), spawned
+        return spawned
 
     def _try(self, function: Callable[..., Any], data: bytes, record: dict[str, Any], options: CallOptions,
              attempts: int) -> Outcome:
@@ -107,7 +126,7 @@ class InlineCalls:
         return future
 
     def find(self, id: object) -> SpawnedCall[Any]:
-        if str(id).startswith("key ") or str(id) not in _calls:
+        if str(id) not in _calls:
             raise UnknownCall(f"this process has spawned no call {str(id)[:80]!r}")
         return _calls[str(id)]
 
@@ -128,7 +147,11 @@ def _dump(value: Any) -> tuple[bytes, list[SpawnedCall[Any]]]:
                 return super().reducer_override(thing)
             calls.append(thing)
             return _value_of, (thing.id,)
-    CallPickler(file).dump(value)
+    try:
+        CallPickler(file).dump(value)
+    except RecursionError as error:
+        raise pickle.PicklingError("a function, argument or result is nested too deeply for pickle, as a mock is; "
+                                   "mock what the function calls, and give that a return_value") from error
     return file.getvalue(), list(calls)
 
 

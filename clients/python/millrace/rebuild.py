@@ -277,13 +277,6 @@ def call_in_chunk(function: Callable[..., Any], /, *args: Any, **kwargs: Any) ->
 
 # -- spawned calls
 
-class Retried(NamedTuple):
-    """Takes the place of a function whose call is repeated after these exceptions."""
-
-    function: Callable[..., Any]
-    errors: tuple[type[BaseException], ...]
-
-
 class Gathered(dict[str, Any]):
     """The values of several spawned calls, by id."""
 

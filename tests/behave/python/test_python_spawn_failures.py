@@ -169,3 +169,18 @@ def test_options_that_mean_something_else_are_refused(executor):  # noqa: F811
     with pytest.raises(TypeError, match="argument of spawn"):
         executor.submit(abs, executor.options(delay=0.5).spawn(abs, 1)).result()
     assert millrace.current_call() is None
+
+
+def test_an_error_of_the_initializer_is_retried_too(connect):  # noqa: F811
+    def open_database():
+        if __import__("millrace").current_call().attempt == 1:
+            raise ConnectionRefusedError
+    call = connect(initializer=open_database, retry_on=OSError).spawn(abs, -1)
+    assert (call.result(120), call.job.refresh().record["attempt"]) == (1, 2)
+
+
+def test_a_file_at_a_path_of_the_arguments_is_no_scratch_file(executor):  # noqa: F811
+    def store(path):
+        os.makedirs(os.path.dirname(path))
+        open(path, "w").close()
+    assert "that is lost" in str(failure(executor.spawn(store, "/tmp/a site's media/report.txt")))

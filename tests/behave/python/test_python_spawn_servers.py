@@ -101,3 +101,44 @@ assert fleet._session.delivery.sources.current().archive() is archive
 write({"blog/data.csv": "new"})
 assert fleet._session.delivery.sources.current().archive().digest != archive.digest
 """) == sent.split()
+
+
+@pytest.mark.parametrize("change, before", [("CENTS = 100", ""), ("return 5", "sys.dont_write_bytecode = True")])
+def test_a_change_before_the_first_executor_is_refused(run, change, before):  # noqa: F811
+    assert run(PACKAGE + f"""
+import sys
+sys.dont_write_bytecode = False
+{before}
+text = "import functools\\nCENTS = 100\\n@functools.cache\\ndef rate(): return 5\\n"
+write({{"prices.py": text}})
+import prices
+write({{"prices.py": text.replace({change!r}, {change + "0"!r})}})
+try:
+    millrace.Executor().spawn(prices.rate)
+except millrace.DiffersFromLocal as error:
+    print("has changed" in str(error))
+""") == ["True"]
+
+
+def test_modules_that_a_deployment_has_removed_still_travel(run):  # noqa: F811
+    assert run(PACKAGE + """
+import shutil
+write({"prices.py": "def rate(): return 5", "shop/__init__.py": "",
+       "shop/tasks.py": "import prices\\ndef total(): return 2 * prices.rate()"})
+import shop.tasks
+fleet = millrace.Executor()
+os.remove("prices.py")
+shutil.rmtree("shop")
+print(fleet.spawn(shop.tasks.total).result(120))
+""") == ["10"]
+
+
+def test_a_call_that_misses_a_file_of_an_ignored_folder_fails(run):  # noqa: F811
+    assert run(PACKAGE + """
+write({".gitignore": "data/", "shop/data/rates.json": "{}",
+       "shop/__init__.py": "import pathlib\\ndef has(): return (pathlib.Path(__file__).parent / 'data' / 'rates.json')"
+                           ".exists()"})
+subprocess.run(["git", "init", "-q"], check=True)
+import shop
+print(millrace.Executor().spawn(shop.has).job.wait(120).state)
+""") == ["failed"]

@@ -462,11 +462,11 @@ def test_python__a_path_is_also_available_under_its_basename_unless_that_is_ambi
     assert not (folder / "data").exists()
 
 
-def test_python__an_imported_package_keeps_what_git_ignores(tmp_path, monkeypatch):
+def test_python__an_imported_package_keeps_the_code_that_git_ignores(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    make(["model/_version.py", "model/tool*", "model/.env", "model/.table", "model/.zarray"],
-         {"model": "_version.py\n.env"})
-    with pytest.warns(UserWarning, match=r"1 hidden \(model/.env\); to send one"):
+    make(["model/_version.py", "model/tool*", "model/.env", "model/.table", "model/.zarray", "model/a.db"],
+         {"model": "_version.py\n*.db"})
+    with pytest.warns(UserWarning, match=r"1 by .gitignore \(model/a.db\), 1 hidden \(model/.env\); to send one"):
         folder = unpacked(tmp_path, ["model/.table"], [tmp_path / "model"])
     assert sorted(os.listdir(folder / "model")) == [".table", ".zarray", "__pycache__", "_version.py", "tool"]
     assert os.access(folder / "model/tool", os.X_OK)

@@ -58,3 +58,16 @@ def test_submit_and_map_run_too(fleet):
         assert (fleet.submit(abs, -1).result(), list(fleet.map(abs, [-2]))) == (1, [2])
         with pytest.raises(millrace.MillraceError, match="inline"):
             fleet.map(abs, [1], name="named")
+
+
+def test_what_a_fleet_refuses_is_refused(fleet):
+    keyed = fleet.options(idempotency_key="of two tests")
+    assert keyed.spawn(abs, -1).result() == 1
+    with pytest.raises(millrace.Refused, match="key-reused"):
+        keyed.spawn(abs, -2)
+    millrace.inline.forget()
+    assert keyed.spawn(abs, -2).result() == 2
+    with pytest.raises(millrace.Refused, match="priority"):
+        fleet.options(priority=9).spawn(abs, 1)
+    with pytest.raises(millrace.MillraceError, match="no job on a fleet"):
+        fleet.spawn(abs, 1).job.output()

@@ -24,7 +24,7 @@ from .. import rebuild
 from .._http.body import Body
 from .._pickles.records import Call, Snapshot
 from .._program.sources import Version
-from .._program.unsent import Unsent
+from .._program.unsent import Unsent, targets_of
 from ..errors import GatewayAway, MillraceError, Refused, add_note
 from ..job import Job
 from ..parameters import plain
@@ -60,7 +60,7 @@ class Plan(NamedTuple):
     snapshot: Snapshot
     version: Version
     given: dict[str, Any]  # the user's parameters
-    traceparent: str | None
+    options: CallOptions
     upstream: list[str]
 
 
@@ -82,7 +82,7 @@ class Spawner:
         """Returns the accepted job, and the definitions that its result refers to."""
         given = self._job_parameters(options.parameters)
         with _collecting_upstream() as upstream:
-            snapshot, version = self._prepare(call, options)
+            snapshot, version = self._prepare(call)
             headers = {"Idempotency-Key": os.urandom(16).hex()}
             if options.key is not None:
                 from .._pickles.digests import call_digest  # imports cloudpickle
@@ -93,7 +93,7 @@ class Spawner:
         given.setdefault("label", name_of(call.function))
         if options.traceparent:
             headers["traceparent"] = options.traceparent
-        plan = Plan(call, snapshot, version, given, options.traceparent, self._gathered(list(upstream), options))
+        plan = Plan(call, snapshot, version, given, options, self._gathered(list(upstream), options))
         try:
             return self._with_files(self._submit, plan, headers), snapshot.definitions.objects
         except Refused as refused:
@@ -105,12 +105,10 @@ class Spawner:
     def schedule(self, call: Call, options: CallOptions, fields: Mapping[str, str]) -> str:
         """Returns the id of the schedule. fields: its members besides `job`."""
         given = {"label": name_of(call.function), **self._job_parameters(options.parameters)}
-        plan = Plan(call, *self._prepare(call, options), given, None, [])
+        plan = Plan(call, *self._prepare(call), given, options._replace(traceparent=None), [])
         return self._with_files(self._post_schedule, plan, fields)
 
-    def _prepare(self, call: Call, options: CallOptions) -> tuple[Snapshot, Version]:
-        if options.retry_on:
-            call = call._replace(function=rebuild.Retried(call.function, options.retry_on))  # type: ignore[arg-type]
+    def _prepare(self, call: Call) -> tuple[Snapshot, Version]:
         prepared = self._delivery.prepare(call, None)
         self._delivery.snapshots.forget_variables()
         return prepared
@@ -127,7 +125,7 @@ class Spawner:
         given = {"label": "gather", **{name: given[name] for name in (*PROCESS_NEEDS, "priority") if name in given}}
         key = os.urandom(16) if options.key is None else ascii((options.key, ids)).encode()
         digest, call = hashlib.sha256(key).hexdigest(), Call(rebuild.gather, (), {})
-        plan = Plan(call, *self._delivery.prepare(call, None), given, None, ids)
+        plan = Plan(call, *self._delivery.prepare(call, None), given, CallOptions({}), ids)
         return self._with_files(self._submit, plan, {"Idempotency-Key": digest, "Millrace-Digest": digest}).id
 
     def _with_files(self, send: Callable[[Plan, Mapping[str, str]], T], plan: Plan, more: Mapping[str, str]) -> T:
@@ -194,8 +192,9 @@ class Spawner:
         ((definitions, call, values, argv),) = packer.calls([snapshot])
         setup = setup_of(self._delivery, version, parameters, parameters["process"])
         head = pack_head([snapshot], setup._replace(calls_per_process=self._calls_per_process()), version.packed(),
-                         traceparent=plan.traceparent, upstream=plan.upstream,
-                         unsent=self._unsent(version).of(plan.call, snapshot))
+                         traceparent=plan.options.traceparent, upstream=plan.upstream,
+                         retry_on=[(one.__module__, one.__qualname__) for one in plan.options.retry_on],
+                         unsent=self._unsent(version).of(plan.call, snapshot), targets=targets_of(plan.call))
         pickles = definitions, call, [NO_ARGUMENTS, *values], argv
         return parameters | plan.given, input_body(head, [(0, "", pickles, ("", {}))])
 

@@ -91,8 +91,9 @@ class Selection:
         omitted = {} if is_quiet else self._omitted
         self._top = (path / "__init__.py").resolve().parent  # uv can install each file as a link into ~/.cache
         rules = None if is_quiet else ignore.read_above(path, ignore.repository_of(path) or path.parent)
-        walked = self._walk(path, path.name + "/", rules, omitted, True) if path.is_dir() else [(path.name, path)]
         loaded = [(file.relative_to(path.parent).as_posix(), file) for file in self.sources if path in file.parents]
+        walked = self._walk(path, path.name + "/", rules, omitted, True) if path.is_dir() else (
+            loaded or [(path.name, path)])
         for name, found in *walked, *loaded:
             if name not in self.entries:  # as in an import, the first one wins
                 self.add_file(name, found)
@@ -147,8 +148,9 @@ class Selection:
         added = {above for path in self.entries.values() for above in (path.absolute(), *path.absolute().parents)}
         return [path for reason, path in self._omitted.values() if reason == IGNORED and path.absolute() not in added]
 
-    def omitted_files(self) -> set[str]:
-        return {name for name in self._omitted.keys() - self.entries.keys() if not name.endswith("/")}
+    def omitted(self) -> set[str]:
+        """The names of folders end with a slash."""
+        return self._omitted.keys() - self.entries.keys() - self._named
 
     def notice(self) -> str:
         """Returns one line that counts the omitted files, or "" if there are none."""

@@ -6,7 +6,10 @@ the first Executor on, each import also reads the file for us. The bytes stay un
 """
 from __future__ import annotations
 
+import gc
 import importlib.machinery
+import marshal
+import os
 import sys
 import types
 import weakref
@@ -19,7 +22,9 @@ from .._pickles import hazards
 from .._pickles.mentions import all_code
 from . import program
 
-_read: dict[str, bytes] = {}  # by file; not yet compared with the module
+PYC_HEAD_BYTES = 16
+
+_read: dict[str, bytes | None] = {}  # by file; not yet compared with the module. None: known to have changed
 _kept: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()  # with __spec__
 
 
@@ -36,8 +41,19 @@ def watch() -> None:
     """Reads the own modules that are loaded, and those that are imported from now on."""
     if Reader not in sys.meta_path:  # type: ignore[comparison-overlap]  # a class serves as well as an instance
         for module in modules_in(program.own_modules()).values():
-            _read_source(getattr(module, "__spec__", None))
+            _read_source(spec := getattr(module, "__spec__", None))
+            if spec and (source := _read.get(spec.origin)) and _has_other_bytecode(spec, source):
+                _read[spec.origin] = None
         sys.meta_path.insert(0, Reader)
+
+
+def removed() -> set[Path]:
+    """Returns the own modules and packages that were read, and that a deployment has removed since."""
+    specs = [(module, getattr(module, "__spec__", None)) for name, module in list(sys.modules.items())
+             if "." not in name and name != "__main__" and type(module) is types.ModuleType]
+    files = {Path(spec.origin) for module, spec in specs
+             if spec and (module in _kept or spec.origin in _read) and not os.path.exists(spec.origin)}
+    return {file.parent if file.name == "__init__.py" else file for file in files}
 
 
 def modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
@@ -48,7 +64,7 @@ def modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
 
 
 def source_of(module: types.ModuleType, is_strict: bool) -> bytes | None:
-    """None if it has no source file. is_strict: raises DiffersFromLocal if the file had changed before it was read."""
+    """None if it is neither a source file nor an extension. is_strict: raises DiffersFromLocal if the file had changed before it was read."""
     spec = getattr(module, "__spec__", None)
     if not spec or not _is_source(spec):
         return None
@@ -56,13 +72,14 @@ def source_of(module: types.ModuleType, is_strict: bool) -> bytes | None:
         return kept[1]
     if spec.origin not in _read:
         _read_source(spec)
-    if (source := _read.pop(spec.origin, None)) is None or not _is_code_of(module, source, spec.origin):
+    if (source := _read.get(spec.origin)) is None or not _is_code_of(module, source, spec.origin):
         if is_strict:
             raise hazards.difference(f"{spec.origin} has changed between its import and the first Executor(). The "
                                      "fleet would run the new code and this process the old: call "
                                      f"importlib.reload({module.__name__}), or restart the program.")
         return None
     _kept[module] = spec, source
+    _read.pop(spec.origin, None)
     return source
 
 
@@ -73,7 +90,7 @@ def compiled(source: bytes, file: str) -> types.CodeType | None:
 
 
 def _is_source(spec: importlib.machinery.ModuleSpec) -> bool:
-    return type(spec.loader) is importlib.machinery.SourceFileLoader
+    return type(spec.loader) in (importlib.machinery.SourceFileLoader, importlib.machinery.ExtensionFileLoader)
 
 
 def _read_source(spec: importlib.machinery.ModuleSpec | None) -> None:
@@ -82,11 +99,30 @@ def _read_source(spec: importlib.machinery.ModuleSpec | None) -> None:
             _read[spec.origin] = Path(spec.origin).read_bytes()
 
 
+def _has_other_bytecode(spec: importlib.machinery.ModuleSpec, source: bytes) -> bool:
+    """Its import has written the bytecode, if it could. Unlike the module's functions, that shows constants too."""
+    with suppress(OSError, EOFError, ValueError):
+        if spec.cached and not sys.dont_write_bytecode and os.access(os.path.dirname(spec.cached), os.W_OK):
+            cached = marshal.loads(Path(spec.cached).read_bytes()[PYC_HEAD_BYTES:])  # noqa: S302 (it was imported)
+            return bool(cached != compiled(source, str(spec.origin)))
+    return False
+
+
+def _decorated(value: object) -> list[Any]:
+    """Runs no code of the value, which may be a lazy proxy."""
+    if issubclass(type(value), types.FunctionType):
+        return list(vars(value).values())
+    if issubclass(type(value), (type, types.ModuleType, dict, list, tuple, set, frozenset)):
+        return []
+    return [one for part in gc.get_referents(value) for one in (part.values() if type(part) is dict else [part])]
+
+
 def _is_code_of(module: types.ModuleType, source: bytes, file: str) -> bool:
     values = list(vars(module).values())
     values += [value for kind in values if issubclass(type(kind), type) for value in vars(kind).values()]
+    values += [inner for value in values for inner in _decorated(value)]
     functions = [value.__code__ for value in values if issubclass(type(value), types.FunctionType)]
-    code = compiled(source, file)
+    code = compiled(source, file) if file.endswith(".py") else None
     written = set(all_code(code)) if code else set()
     names = {one.co_qualname for one in written}  # a reload keeps the functions that the file no longer has
     return not any(one.co_filename == file and one.co_qualname in names and one not in written for one in functions)

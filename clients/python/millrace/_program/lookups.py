@@ -66,7 +66,8 @@ def advice_for_error(path: str, use: FileUse, version: Sent) -> str | None:
     if any(folder == missing for missing, _ in use.missing):
         for here in filter(os.path.isdir, _places(folder, use, version)):
             return (f"The folder {here} exists here, but not on the worker. Make it in the function with os.makedirs() "
-                    "and a relative path, and bring its files back with Executor(collect=FOLDER).")
+                    "and a relative path, and bring its files back with Executor(collect=FOLDER). Or share it with "
+                    "`millrace up --folder`.")
     return None
 
 

@@ -69,7 +69,8 @@ def archive(paths: Iterable[Path], modules: Iterable[Path] = (), data: Data | No
         chosen.add_module(module, is_quiet=module in runtime)
     chosen.entries = {name: path for name, path in chosen.entries.items() if not CLIENT_ONLY.match(name)}
     code = {name: is_runtime for name, path in chosen.entries.items()
-            if (is_runtime := any(map(path.is_relative_to, runtime))) or name.endswith(".py")}
+            if (is_runtime := any(map(path.is_relative_to, runtime))) or name.endswith(".py")
+            or path in chosen.sources}
     chosen.add_named(paths)
     chosen.add_objects(data.objects)
     if notice := chosen.notice():

@@ -27,7 +27,7 @@ from .._pickles.records import Setup
 from . import program
 from .data import Data, DataSender
 from .files import Selection, is_address, is_ignored_by_git, is_ignored_data, name_of
-from .imported import compiled, modules_in, source_of
+from .imported import compiled, modules_in, removed, source_of
 
 Stamps = dict[str, tuple[int, ...]]  # by file
 
@@ -230,7 +230,7 @@ class Sources:
             is_reloaded = version is not None and version.is_reloaded()
             if not version or is_reloaded or self._module_count != len(sys.modules) or not imports <= self._imports:
                 count, imports = len(sys.modules), imports | self._imports
-                loaded = program.own_modules()
+                loaded = program.own_modules() | removed()
                 modules = modules_in(loaded)
                 if not version or is_reloaded or modules != version.modules or imports != self._imports:
                     editable = {place for path in self._editable - self._ignored for place in _preferred(path)}

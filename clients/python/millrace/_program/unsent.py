@@ -19,6 +19,12 @@ PATHS_MAX, PATH_BYTES = 100, 200
 LITERAL = re.compile(rb"""(?=["']([^"'\n]{1,%d})["'])""" % PATH_BYTES)
 
 
+def targets_of(call: Call) -> list[str]:
+    """A file that the call writes there is for its sender, even in /tmp."""
+    texts = (str(value) for value in (*call.arguments, *call.named.values()) if isinstance(value, (str, os.PathLike)))
+    return [posixpath.normpath(text) for text in texts if text.startswith("/") and len(text) <= PATH_BYTES][:PATHS_MAX]
+
+
 class Unsent:
     """Looks at the folders and the modules' sources once."""
 
@@ -27,8 +33,9 @@ class Unsent:
         for folder in {"", *(str(path.parent) for path in version.imported if path != PACKAGE)}:
             with suppress(OSError):
                 self._listings[folder] = set(os.listdir(folder or "."))
-        literals = {os.fsdecode(text) for source in version.sources.values() for text in LITERAL.findall(source)}
-        self._of_modules = sorted(self._among(literals)) + sorted(version.packed().chosen.omitted_files())
+        literals = {os.fsdecode(text) for file, source in version.sources.items() if file.suffix == ".py"
+                    for text in LITERAL.findall(source)}
+        self._of_modules = sorted(self._among(literals)) + sorted(version.packed().chosen.omitted())
 
     def of(self, call: Call, snapshot: Snapshot) -> list[str]:
         """Also looks at the call's arguments, and at the constants of the main file's functions."""

@@ -17,7 +17,7 @@ def find(head: dict[str, Any], observed: dict[str, Any], states: Iterable[Any]) 
     """states: the module variables and environment variables that differ, as named_calling.py has them."""
     use, origin = observed["files"], head["origin"]
     if not head["discards"]:
-        outside = [path for path, _ in observed["outside"] if not os.path.isabs(path) or _is_the_users(path, origin)]
+        outside = [path for path, _ in observed["outside"] if not os.path.isabs(path) or _is_the_users(path, head)]
         if names := [*use.created, *use.changed, *outside]:
             yield f"the call wrote or removed {', '.join(names)} on the worker, and that is lost. {KEEP}"
     if origin["accepts_differences"]:
@@ -29,8 +29,10 @@ def find(head: dict[str, Any], observed: dict[str, Any], states: Iterable[Any]) 
         if places:
             yield (f"the worker has other values in {', '.join(sorted(map('.'.join, places)))}, because it imports the "
                    "modules anew. Set them in Executor(initializer=), or pass them as arguments.")
-    if head["unsent"] and (missed := sorted(_missed(use, observed["missed_before"]).intersection(head["unsent"]))):
-        yield (f"the call did not find {', '.join(missed)}, which its sender has. Send that with Executor(files=), or "
+    folders = tuple(name for name in head["unsent"] if name.endswith("/") and name != "/")
+    if missed := sorted(path for path in _missed(use, observed["missed_before"])
+                        if path in head["unsent"] or f"{path}/".startswith(folders)):
+        yield (f"the call did not find {', '.join(missed)}, which was not sent. Send that with Executor(files=), or "
                "share its folder with `millrace up --folder`.")
 
 
@@ -39,7 +41,8 @@ def _missed(use: FileUse, before: Iterable[str]) -> set[str]:
     return {path.removeprefix(use.folder + "/") for path in (*own, *before)}
 
 
-def _is_the_users(path: str, origin: dict[str, Any]) -> bool:
+def _is_the_users(path: str, head: dict[str, Any]) -> bool:
     """Other files in /tmp are for scratch."""
-    folders = {origin["folder"], os.path.dirname(origin["main_file"]), *origin["imported"]} - {"/", "/tmp", "/dev/shm"}
-    return path.startswith(tuple(folder + "/" for folder in folders))
+    origin = head["origin"]
+    own = {origin["folder"], os.path.dirname(origin["main_file"]), *origin["imported"], *head["targets"]}
+    return f"{path}/".startswith(tuple(one + "/" for one in own - {"", "/", "/tmp", "/dev/shm"}))

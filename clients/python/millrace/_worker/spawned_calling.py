@@ -3,8 +3,10 @@
 
 The input is a pack of one call with empty arguments (named_calling.py), in the file `spawned-0-1`. Its first pickle has
         traceparent   for current_call()
+        retry_on      module and name of each class of exceptions; the classes may fail to load
         upstream      the ids of the spawned calls whose results are in the file `input`
         unsent        paths that the code names, and that exist in the client but were not sent
+        targets       the absolute paths among the arguments
 
 A call that raises, or differs from a local one, fails its job. The answer is then the traceback, a NUL, and the
 compressed result. Its JSON has "differs", with the message, if the call has returned.
@@ -46,7 +48,6 @@ class SpawnedRunner(NamedRunner):
             sys.stdout.reconfigure(line_buffering=True)  # others read its output while it runs, or after it was killed
         super().__init__()
         self._leftovers = Leftovers(self._watcher)
-        self._retry_on: tuple[type[BaseException], ...] = ()
         self._error: BaseException | None = None
         self._on_sigterm: Any = None  # the initializer's handler, or else _stop()
         self._is_calling = self._is_stopped = False
@@ -56,12 +57,9 @@ class SpawnedRunner(NamedRunner):
         if rebuild.current:
             rebuild.current = rebuild.current._replace(traceparent=head["traceparent"])
         rebuild.upstream = functools.cache(lambda: upstream.values(files["input"], head["upstream"]))
-        self._retry_on = ()
         return head, calls
 
     def _call(self, function: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        if type(function) is rebuild.Retried:
-            function, self._retry_on = function
         handler = signal.getsignal(signal.SIGTERM)
         self._on_sigterm = self._on_sigterm or (self._stop if handler == signal.SIG_DFL else handler)
         if handler != self._on_sigterm:
@@ -84,6 +82,8 @@ class SpawnedRunner(NamedRunner):
 
     def _failure(self, error: BaseException, seconds: float | None) -> Outcome:
         self._error = error
+        if type(error).__name__ == "OperationalError" and "unable to open database file" in str(error):
+            error.add_note("The worker lacks your files. Share the database's folder with `millrace up --folder`.")
         return super()._failure(error, seconds)
 
     def _answer(self, head: dict[str, Any], outcomes: list[Outcome], start: float, is_last: bool,
@@ -102,9 +102,10 @@ class SpawnedRunner(NamedRunner):
             outcome = outcome._replace(parts=[pickle.dumps((self._small_exception(self._error), text))])
             data = zlib.compress(b"".join(super()._answer(head, [outcome], start, True, observed, trailer).parts))
         shown = (f"millrace: {found}\n" if found else "") + text
+        is_retried = any((one.__module__, one.__qualname__) in head["retry_on"] for one in type(self._error).__mro__)
         return Answer([shown.encode(errors="backslashreplace").replace(b"\0", b" "), b"\0",
                        data if len(data) <= EXCEPTION_BYTES else b""], True,
-                      failure="again" if isinstance(self._error, self._retry_on) else "failed")
+                      failure="again" if is_retried else "failed")
 
     def _small_exception(self, error: BaseException) -> bytes:
         try:

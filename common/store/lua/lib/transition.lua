@@ -370,6 +370,7 @@ local function define(t, name)
         end
         call('SET', 'in:' .. job.id, packed)
         call('HSET', 'job:' .. job.id, 'state', 'retrying', 'next', due, 'input', 1, ...)
+        call('HDEL', 'job:' .. job.id, 'exception')
         t.index(job.id, job.kind, WAITING + due, job.ties, job.placed)
         call('HINCRBY', 'hist', 'retries:' .. job.kind .. '|count', 1)
     end
