@@ -71,11 +71,12 @@ crowd = None  # Locust makes users and shape by itself, and hands them nothing
 
 @events.init_command_line_parser.add_listener
 def add_options(parser):
+    # Locust's page converts each field to the type of its default.
     parser.add_argument("--shape", choices=sorted(shapes.SHAPES), default="burst")
-    parser.add_argument("--seconds", type=float, default=0, help="stretches the shape to so long (0: as it is)")
-    parser.add_argument("--rate", type=float, default=0, help="requests per minute at its highest (0: as it is)")
-    parser.add_argument("--spin", type=float, default=0, help="every job spins for so many seconds (0: the mix)")
-    parser.add_argument("--patience", type=float, default=300, help="seconds for the last job to complete")
+    parser.add_argument("--seconds", type=float, default=0.0, help="stretches the shape to so long (0: as it is)")
+    parser.add_argument("--rate", type=float, default=0.0, help="requests per minute at its highest (0: as it is)")
+    parser.add_argument("--spin", type=float, default=0.0, help="every job spins for so many seconds (0: the mix)")
+    parser.add_argument("--patience", type=float, default=300.0, help="seconds for the last job to complete")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--ledger", default="", help="file to leave: a JSON line per arrival")
 

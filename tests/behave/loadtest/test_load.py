@@ -3,6 +3,7 @@
 
 import concurrent.futures
 import contextlib
+import functools
 import http.server
 import json
 import os
@@ -19,7 +20,7 @@ import psutil
 import pytest
 import requests
 
-from harness import REPOSITORY, eventually, patience
+from harness import REPOSITORY, eventually, free_port, patience
 from local import Local, environment
 
 LOADTEST = os.path.join(REPOSITORY, "loadtest")
@@ -72,6 +73,26 @@ def test_load__a_burst_is_served_whole_by_workers_that_come_and_go(elastic, tmp_
     jobs = requests.get(f"{elastic.url}/stats", timeout=60).json()["jobs"]
     assert jobs["accepted"] == jobs["completed"] == expected
     assert_pages(report)
+
+
+def test_load__the_page_of_locust_obeys_its_form_in_each_test(elastic):
+    def has_sent(count):
+        state = requests.get(f"{page}/stats/requests", timeout=60).json()["state"]
+        jobs = requests.get(f"{elastic.url}/stats", timeout=60).json()["jobs"]
+        return state == "stopped" and jobs["accepted"] == count
+
+    page = f"http://127.0.0.1:{(port := free_port())}"
+    form = {"user_count": 0, "spawn_rate": 0, "host": elastic.url, "run_time": "", "shape": "burst", "seconds": 1,
+            "spin": 0.01}
+    with subprocess.Popen([sys.executable, "-m", "locust", "-f", f"{LOADTEST}/locustfile.py", "--host", elastic.url,
+                           "--web-host", "127.0.0.1", "--web-port", str(port)], env=environment()) as locust:
+        try:
+            eventually(lambda: psutil.Process(locust.pid).connections(), 120)
+            for rate, count in (180, 3), (300, 8):
+                requests.post(f"{page}/swarm", form | {"rate": rate}, timeout=60).raise_for_status()
+                eventually(functools.partial(has_sent, count), 120)
+        finally:
+            locust.kill()
 
 
 BACKLOG = 32
