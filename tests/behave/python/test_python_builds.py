@@ -77,7 +77,7 @@ def test_executors_that_start_together_share_one_build(fleet):
 def test_a_failed_build_raises_once_with_the_lines_of_uv_and_no_call_is_sent(fleet):
     before = accepted(fleet)
     with pytest.raises(millrace.JobFailed, match="late") as raised:
-        millrace.Executor(packages=["late==1.0"])
+        millrace.Executor(packages=["late==1.0"]).__enter__()
     assert "unsatisfiable" in raised.value.output
     assert "was to build the packages of the list in packages=" in raised.value.__notes__[0]
     assert accepted(fleet) - before == 1
@@ -122,7 +122,7 @@ def test_a_build_that_waits_is_logged_and_can_be_cancelled(fleet, monkeypatch, c
     worker.sigstop()
     try:
         with ThreadPoolExecutor(1) as threads, millrace.Client() as client:
-            started = threads.submit(millrace.Executor, packages=["waiting"])
+            started = threads.submit(millrace.Executor(packages=["waiting"]).__enter__)
             eventually(lambda: "which builds the packages of" in caplog.text, 60)
             client.job(caplog.records[-1].args[0]).cancel()
             assert isinstance(started.exception(), millrace.JobCancelled)

@@ -295,13 +295,13 @@ def test_a_large_file_needs_little_memory():
 
 
 @pytest.mark.not_core
-def test_a_folder_that_cannot_be_written_fails_the_constructor_or_the_call():
+def test_a_folder_that_cannot_be_written_fails_the_start_or_the_call():
     with millrace.Executor(collect="out") as executor:
         os.system("rmdir out; touch out")
         assert "its file a cannot be written" in executor.submit(Path("a").touch).exception().__notes__[0]
     for wrong, kind in ("out", OSError), (True, TypeError), ("s3://bucket/a", ValueError):
         with pytest.raises(kind):
-            millrace.Executor(collect=wrong)
+            millrace.Executor(collect=wrong).__enter__()
 
 
 @pytest.mark.not_core

@@ -413,7 +413,7 @@ def test_programs_and_blobs_that_the_fleet_lost_are_sent_again(fleet):
 def test_nothing_is_sent_without_a_matching_environment(gateway, rows, env, error, words):  # noqa: F811
     gateway.answers = [environments(*rows)]
     with pytest.raises(error, match=words):
-        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", env=env)
+        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", env=env).__enter__()
     assert [call.command for call in gateway.calls] == ["GET"]
 
 
@@ -471,13 +471,13 @@ fleet = millrace.Executor(delay=3600)
 
 def test_missing_file_is_reported_at_once(fleet, tmp_path):
     with pytest.raises(FileNotFoundError, match="table.csv"):
-        millrace.Executor(fleet.gateways[0].url, KEY, files=[tmp_path / "table.csv"])
+        millrace.Executor(fleet.gateways[0].url, KEY, files=[tmp_path / "table.csv"]).__enter__()
 
 
 def test_missing_cloudpickle_is_reported_with_install_commands(fleet, monkeypatch):
     monkeypatch.setattr("importlib.util.find_spec", lambda name: None)
     with pytest.raises(ImportError, match="apt install python3-cloudpickle, or pip install cloudpickle"):
-        millrace.Executor(fleet.gateways[0].url, KEY)
+        millrace.Executor(fleet.gateways[0].url, KEY).__enter__()
 
 
 @pytest.mark.not_core

@@ -159,14 +159,14 @@ def test_a_rerun_stays_in_the_named_pool(client):
                                                ({"memory": "1G", "memory_max": "128M"}, "memory_max")])
 def test_wrong_options_are_refused_at_once(options, text):
     with pytest.raises(ValueError, match=text):
-        millrace.Executor(**options)
+        millrace.Executor(**options).__enter__()
 
 
 @pytest.mark.not_core
 def test_the_check_of_the_options_creates_no_job(client):
     before = client.call("GET", "/stats").json()["jobs"]["accepted"]
-    millrace.Executor(pool="large", **SIZES).shutdown()
-    assert client.call("GET", "/stats").json()["jobs"]["accepted"] == before
+    with millrace.Executor(pool="large", **SIZES):
+        assert client.call("GET", "/stats").json()["jobs"]["accepted"] == before
 
 
 @pytest.mark.not_core

@@ -84,7 +84,7 @@ def test_a_long_poll_does_not_use_up_the_patience(gateway, url, clock):  # noqa:
 def test_an_executor_without_a_fleet_says_so(clock, caplog):
     with socket.socket() as bound, pytest.raises(millrace.GatewayAway):
         bound.bind(("127.0.0.1", 0))
-        millrace.Executor(f"http://127.0.0.1:{bound.getsockname()[1]}")
+        millrace.Executor(f"http://127.0.0.1:{bound.getsockname()[1]}").__enter__()
     assert 297 <= clock.now <= 300 and len(caplog.messages) == 1 and "Connection refused" in caplog.text
 
 

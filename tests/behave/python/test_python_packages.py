@@ -151,8 +151,8 @@ def test_files_that_stay_out_of_the_archive_are_named(venv, tmp_path):
                  "mine_finder.py": f"MAPPING = {{'mine': '{tmp_path}/project/lib'}}"})
     with next(site.glob("mine-*/RECORD")).open("a") as record:
         record.write("mine.pth,,\nmine_finder.py,,\n")
-    with pytest.warns(Warning, match="left out of the packages"):
-        millrace.Executor(packages=venv).shutdown()
+    with pytest.warns(Warning, match="left out of the packages"), millrace.Executor(packages=venv):
+        pass
 
 
 @pytest.mark.not_core
@@ -305,7 +305,7 @@ def test_the_note_about_numpy_follows_the_packages_and_not_the_environment(venv,
 def test_an_old_gateway_is_named_as_the_cause(gateway, option):  # noqa: F811
     gateway.answers = [says(200, {"environments": [{"name": "py", "interpreter": "/bin/python3", "versions": {}}]})]
     with pytest.raises(millrace.MillraceError, match=f"too old for {[*option][0]}=: upgrade the fleet"):
-        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", **option)
+        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", **option).__enter__()
 
 
 # ---- variables --------------------------------------------------------------------------------
@@ -332,7 +332,7 @@ def test_variables_reach_the_calls_and_no_url_record_log_or_repr(fleet, requests
       for count, other in [(10_000, 1), (200_000, 1), (150, 149)])])
 def test_a_wrong_variable_is_refused_at_once_without_its_value(variables, error, words):
     with pytest.raises(error, match=words) as raised:
-        millrace.Executor(variables=variables).shutdown()
+        millrace.Executor(variables=variables).__enter__()
     assert "s3cret" not in "".join(traceback.format_exception(raised.value))
 
 

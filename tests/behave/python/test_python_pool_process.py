@@ -223,7 +223,7 @@ with millrace.Executor(memory="200M", attempts=1) as fleet:
     ({"timeout": -1}, ValueError, "timeout")])
 def test_bad_arguments_are_refused_at_once(fleet, arguments, error, words):
     with pytest.raises(error, match=words):
-        millrace.Executor(fleet.gateways[0].url, KEY, **arguments)
+        millrace.Executor(fleet.gateways[0].url, KEY, **arguments).__enter__()
 
 
 def test_max_workers_limits_the_jobs_and_calls_start_in_order(run):

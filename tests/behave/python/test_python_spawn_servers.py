@@ -2,6 +2,7 @@
 """The client in a web process: its start without a fleet, its patience, a deployment, its package, and uploads."""
 import asyncio
 import concurrent.futures
+import os
 import socket
 import tempfile
 import threading
@@ -142,3 +143,26 @@ subprocess.run(["git", "init", "-q"], check=True)
 import shop
 print(millrace.Executor().spawn(shop.has).job.wait(120).state)
 """) == ["failed"]
+
+
+def test_a_large_upload_of_flask_passes_with_its_name(executor):  # noqa: F811
+    from werkzeug.datastructures import FileStorage
+    with tempfile.SpooledTemporaryFile(1000) as stream:
+        stream.write(bytes(2000))
+        stream.seek(0)
+        call = executor.spawn(lambda file: (file.filename, len(file.read())), FileStorage(stream, "a.csv"))
+        assert call.result(120) == ("a.csv", 2000)
+
+
+def test_tiny_jobs_leave_a_warm_process(fleet, connect):  # noqa: F811
+    fleet.workers[0].stop()
+    worker = fleet.start_worker(MILLRACE_KINDS="run,hash", MILLRACE_SLOTS=2)
+    try:
+        sender = connect(initializer=lambda: setattr(os, "loaded", os.urandom(8)))
+        first = sender.spawn(lambda: os.loaded).result(120)
+        for _ in range(10):
+            sender._session.client.submit("hash", b"a", iterations=1).wait(120)
+        assert sender.spawn(lambda: os.loaded).result(120) == first
+    finally:
+        worker.stop()
+        fleet.workers[0].start()

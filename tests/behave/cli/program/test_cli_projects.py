@@ -78,7 +78,7 @@ class User:
     def warnings_of_executor(self, packages, **more):
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always", RuntimeWarning)
-            millrace.Executor(self.url, key="ann", packages=packages, **more).shutdown()
+            millrace.Executor(self.url, key="ann", packages=packages, **more).__enter__().shutdown()
         return "".join(f"{one.message}\n" for one in caught if one.category is RuntimeWarning)
 
 

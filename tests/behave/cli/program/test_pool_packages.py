@@ -62,5 +62,6 @@ def test_an_executor_checks_the_python_of_its_own_pool(fleet, monkeypatch):
     monkeypatch.setattr("millrace._program.environment.HERE", "3.0")
     monkeypatch.setattr("millrace._program.environment.RESTART_SECONDS", 0)
     with pytest.raises(millrace.WrongPython, match="the pool 'large' has"):
-        millrace.Executor(fleet.gateways[0].url, "ann", pool="large")
-    millrace.Executor(fleet.gateways[0].url, "ann", pool="arm").shutdown()
+        millrace.Executor(fleet.gateways[0].url, "ann", pool="large").__enter__()
+    with millrace.Executor(fleet.gateways[0].url, "ann", pool="arm"):
+        pass

@@ -299,6 +299,7 @@ def test_lost_files__fail_each_verb_after_the_results(client, here, name, write,
                   client.run("map", "in", "out", "--", "sh", "-c", script, status=JOB)):
         assert ended.stderr.count(f"not kept: {path}.") == ended.stderr.count("collect=0") == 1
     assert started.stdout == "1\n1\n" and "`--collect .`" in started.stderr
+    assert "have lost files" in client.run("map", "in", "out", "--resume", status=JOB).stderr
     assert not warnings(sweep(client, "--param collect=0", script, 1))
 
 

@@ -661,7 +661,7 @@ def a_module_that_is_saved_but_not_reloaded(pool):
     return before, after
 
 
-@refused(r"edited.py has changed since it was imported.*importlib.reload\(edited\)")
+@differs(r"^1$")  # a pool's process would import the new file
 def a_module_that_is_edited_before_it_is_sent(pool):
     pathlib.Path("edited.py").write_text("def price():\n    return 1\n")
     edited = importlib.import_module("edited")
