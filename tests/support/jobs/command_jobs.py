@@ -49,13 +49,13 @@ def note(what):
 def endure():
     while True: time.sleep(60)
 if os.fork() == 0:
-    note("child"); endure()
+    os.close(1); note("child"); endure()
 if os.fork() == 0:
     os.setsid()
     if os.fork() == 0:
         os.setsid()
         if os.fork() == 0:
-            note("stray"); endure()
+            os.close(1); note("stray"); endure()
         os._exit(0)
     os._exit(0)
 os.wait()
