@@ -89,7 +89,9 @@ class InlineCalls:
             outcome, record["error"] = Outcome(None, error, None), {"code": error.code, "detail": error.detail}
         else:
             outcome = self._try(call.function, data, record, options, int(given.get("attempts") or ATTEMPTS))
-        record.update({"state": "failed"} if outcome.error else dict(state="completed", progress=1))
+        record["state"] = "failed" if outcome.error else "completed"
+        if not outcome.error:
+            record["progress"] = 1
         spawned = _calls[record["id"]] = InlineCall(record, outcome)
         if options.key is not None:
             _keys[options.key] = (label, data), spawned

@@ -10,6 +10,7 @@ import gc
 import importlib.machinery
 import marshal
 import os
+import struct
 import sys
 import types
 import weakref
@@ -22,7 +23,7 @@ from .._pickles import hazards
 from .._pickles.mentions import all_code
 from . import program
 
-PYC_HEAD_BYTES = 16
+PYC_HEAD = struct.Struct("<8xII")  # ends with the time and the size of the source
 
 _read: dict[str, bytes | None] = {}  # by file; not yet compared with the module. None: known to have changed
 _kept: weakref.WeakKeyDictionary[types.ModuleType, tuple[Any, bytes]] = weakref.WeakKeyDictionary()  # with __spec__
@@ -50,7 +51,7 @@ def watch() -> None:
 def removed() -> set[Path]:
     """Returns the own modules and packages that were read, and that a deployment has removed since."""
     specs = [(module, getattr(module, "__spec__", None)) for name, module in list(sys.modules.items())
-             if "." not in name and name != "__main__" and type(module) is types.ModuleType]
+             if "." not in name and name != "__main__" and isinstance(module, types.ModuleType)]
     files = {Path(spec.origin) for module, spec in specs
              if spec and (module in _kept or spec.origin in _read) and not os.path.exists(spec.origin)}
     return {file.parent if file.name == "__init__.py" else file for file in files}
@@ -64,7 +65,8 @@ def modules_in(paths: set[Path]) -> dict[str, types.ModuleType]:
 
 
 def source_of(module: types.ModuleType, is_strict: bool) -> bytes | None:
-    """None if it is neither a source file nor an extension. is_strict: raises DiffersFromLocal if the file had changed before it was read."""
+    """None if it is neither a source file nor an extension.
+    is_strict: raises DiffersFromLocal if the file had changed before it was read."""
     spec = getattr(module, "__spec__", None)
     if not spec or not _is_source(spec):
         return None
@@ -101,10 +103,11 @@ def _read_source(spec: importlib.machinery.ModuleSpec | None) -> None:
 
 def _has_other_bytecode(spec: importlib.machinery.ModuleSpec, source: bytes) -> bool:
     """Its import has written the bytecode, if it could. Unlike the module's functions, that shows constants too."""
-    with suppress(OSError, EOFError, ValueError):
+    with suppress(OSError, EOFError, ValueError, struct.error):
         if spec.cached and not sys.dont_write_bytecode and os.access(os.path.dirname(spec.cached), os.W_OK):
-            cached = marshal.loads(Path(spec.cached).read_bytes()[PYC_HEAD_BYTES:])  # noqa: S302 (it was imported)
-            return bool(cached != compiled(source, str(spec.origin)))
+            cached, file = Path(spec.cached).read_bytes(), str(spec.origin)
+            is_stale = PYC_HEAD.unpack_from(cached) != (int(os.path.getmtime(file)) & 0xFFFFFFFF, len(source))
+            return is_stale and marshal.loads(cached[PYC_HEAD.size:]) != compiled(source, file)  # noqa: S302
     return False
 
 

@@ -42,6 +42,9 @@ class Pool(Map):
     def __init__(self, **options):
         self.pool = millrace.Pool(**options)
 
+    def __enter__(self):
+        return self
+
     def __exit__(self, *_):
         self.pool.terminate()
 
