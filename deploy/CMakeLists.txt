@@ -17,8 +17,8 @@ install(FILES ${CMAKE_SOURCE_DIR}/LICENSE ${CMAKE_SOURCE_DIR}/CHANGELOG.md ${CMA
     package/debian/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The pages outside docs/ that the guides and the reference link to.
-foreach(folder IN ITEMS api/page deploy/aws deploy/ec2 deploy/hosts examples/clients examples/process
-        examples/python examples/web hpa k8s loadtest)
+foreach(folder IN ITEMS api/page deploy/aws deploy/ec2 deploy/hosts examples/clients examples/django
+        examples/process examples/python examples/web hpa k8s loadtest)
     install(FILES ${CMAKE_SOURCE_DIR}/${folder}/README.md DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
 endforeach()
 add_subdirectory(python)

@@ -240,13 +240,13 @@ def test_a_schedule_whose_last_job_failed_shows_the_cause(fleet):
     assert bob.json("schedule", "ls") == Caller(fleet, "bob")("GET", f"/schedules/{schedule}").json()
 
 
-def test_a_name_of_two_schedules_deletes_neither(ann):
+def test_a_name_of_two_schedules_deletes_neither(fleet, ann):
     line = "schedule", "new", "--name", "twin", "--cron", NEVER_SOON, "hash", "iterations=1"
-    twins = {ann.out(*line), ann.out(*line, "--idempotency-key", "twin"), ann.out(*line, "--idempotency-key", "twin")}
-    assert "2 schedules have the name" in ann.run("schedule", "rm", "twin", status=REFUSED).stderr
-    listed = rows(ann.out("schedule", "ls"))
+    twins, root = {ann.out(*line), ann.out(*line), client_of(fleet, "bob").out(*line)}, client_of(fleet, "root")
+    assert "2 schedules have the name" in root.run("schedule", "rm", "twin", status=REFUSED).stderr
+    listed = rows(root.out("schedule", "ls"))
     assert {row["ID"]: row["JOB"] for row in listed} == dict.fromkeys(twins, "hash iterations=1")
-    ann.run("schedule", "rm", *twins)
+    root.run("schedule", "rm", *twins)
 
 
 def test_a_new_schedule_is_refused_for_an_oversized_step_that_stands_alone(ann):

@@ -8,7 +8,7 @@ import textwrap
 import time
 
 import pytest
-from test_python_spawn import connect, executor, fleet, run, start  # noqa: F401 (fixtures)
+from spawners import connect, executor, fleet, run, start  # noqa: F401 (fixtures)
 
 from harness import eventually
 from python_client import millrace
@@ -23,7 +23,7 @@ def failure(call):
     return raised.value
 
 
-def test_a_call_that_raises_fails_its_job_and_what_waits_for_it(connect):  # noqa: F811
+def test_a_call_that_raises_fails_its_job_and_what_waits_for_it(connect):
     def log_in():
         raise KeyError(os.environ["TOKEN"])
     sender = connect(variables={"TOKEN": "a secret of the site"})
@@ -37,7 +37,7 @@ def test_a_call_that_raises_fails_its_job_and_what_waits_for_it(connect):  # noq
     assert call.job.wait(120).record["attempt"] == 2
 
 
-def test_only_the_named_exceptions_are_retried_and_the_hook_sees_each_attempt(connect):  # noqa: F811
+def test_only_the_named_exceptions_are_retried_and_the_hook_sees_each_attempt(connect):
     @contextlib.contextmanager
     def around(call):
         print(*call)
@@ -55,7 +55,7 @@ def test_only_the_named_exceptions_are_retried_and_the_hook_sees_each_attempt(co
 
 
 @pytest.mark.not_core
-def test_the_last_attempt_gives_its_exception_and_exit_code_75_is_retried(executor):  # noqa: F811
+def test_the_last_attempt_gives_its_exception_and_exit_code_75_is_retried(executor):
     call = executor.options(retry_on=(OSError, ZeroDivisionError), attempts=2).spawn(divmod, 1, 0)
     job = executor._session.client.submit("run", b"-", arg=["sh", "-c", "exit 75"], attempts=2)
     assert isinstance(failure(call), ZeroDivisionError)
@@ -64,7 +64,7 @@ def test_the_last_attempt_gives_its_exception_and_exit_code_75_is_retried(execut
 
 
 @pytest.mark.not_core
-def test_an_exit_and_a_large_exception_reach_the_reader_as_ordinary_errors(executor):  # noqa: F811
+def test_an_exit_and_a_large_exception_reach_the_reader_as_ordinary_errors(executor):
     def with_data():
         error = LookupError("no such order")
         error.rows = os.urandom(1_000_000)
@@ -78,7 +78,7 @@ def test_an_exit_and_a_large_exception_reach_the_reader_as_ordinary_errors(execu
     ("open('report.txt', 'w').close()", "report.txt"), ("open('tasks.py', 'a').write('#')", "tasks.py"),
     ("os.path.exists('rates.json')", "rates.json"), ("os.path.exists(name)", "given.csv"),
     ("os.environ.get('RATE', '1')", "RATE"), ("socket.create_connection(('127.0.0.1', 9))", "--network")])
-def test_a_call_that_lacks_something_or_loses_a_write_fails_without_a_reader(run, body, words):  # noqa: F811
+def test_a_call_that_lacks_something_or_loses_a_write_fails_without_a_reader(run, body, words):
     state, *error = run("""
 open("rates.json", "w").close(), open("given.csv", "w").close()
 call = millrace.Executor().spawn(tasks.work, "given.csv")
@@ -88,7 +88,7 @@ print(call.job.wait(120).state, call.refresh().error)
 
 
 @pytest.mark.parametrize("count", [2, pytest.param(40, marks=pytest.mark.not_core)])
-def test_a_spawned_call_as_an_argument_gives_its_value(executor, count):  # noqa: F811
+def test_a_spawned_call_as_an_argument_gives_its_value(executor, count):
     parts = [executor.spawn(bytes, 10_000 * number) for number in range(count)]
     once = executor.options(idempotency_key=count)
     merged = once.spawn(lambda parts, last: [*map(len, parts), len(last)], parts, last=parts[-1])
@@ -96,7 +96,7 @@ def test_a_spawned_call_as_an_argument_gives_its_value(executor, count):  # noqa
 
 
 @pytest.mark.not_core
-def test_a_coroutine_is_awaited(connect):  # noqa: F811
+def test_a_coroutine_is_awaited(connect):
     async def load():
         sys.loop = asyncio.get_running_loop()
 
@@ -113,7 +113,7 @@ def test_a_coroutine_is_awaited(connect):  # noqa: F811
     ("signal.alarm(900)", False), ("threading.Thread(target=lambda: time.sleep(900), daemon=True).start()", False),
     ("subprocess.Popen(['sleep', '900'])", False), ("1 / 0", False),
     ("subprocess.run('true')", True), ("POOL.submit(abs, 1).result()", True)])
-def test_a_process_stays_only_if_a_call_has_left_it_as_it_was(run, body, is_kept):  # noqa: F811
+def test_a_process_stays_only_if_a_call_has_left_it_as_it_was(run, body, is_kept):
     tasks = textwrap.dedent(f"""
         import concurrent.futures, io, os, signal, subprocess, sys, threading, time
         POOL, calls = concurrent.futures.ThreadPoolExecutor(), []
@@ -132,7 +132,7 @@ print(fleet.spawn(tasks.count).result(120))
 
 
 @pytest.mark.not_core
-def test_a_call_that_is_out_of_time_cleans_up_and_never_completes(executor):  # noqa: F811
+def test_a_call_that_is_out_of_time_cleans_up_and_never_completes(executor):
     def work():
         try:
             time.sleep(900)
@@ -146,14 +146,14 @@ def test_a_call_that_is_out_of_time_cleans_up_and_never_completes(executor):  # 
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("trap", ["echo released >&2; exit 0", ""], ids=["cleans up", "ignores it"])
-def test_a_program_that_is_out_of_time_gets_sigterm(executor, trap):  # noqa: F811
+def test_a_program_that_is_out_of_time_gets_sigterm(executor, trap):
     line = f"trap '{trap}' TERM; while :; do sleep 1; done"
     job = executor._session.client.submit("run", b"-", arg=["sh", "-c", line], timeout=3, attempts=1)
     assert job.wait(120).record["error"]["code"] == "timeout" and ("released" in job.output()) == bool(trap)
 
 
 @pytest.mark.not_core
-def test_a_schedule_runs_the_function_of_the_last_deployment(executor):  # noqa: F811
+def test_a_schedule_runs_the_function_of_the_last_deployment(executor):
     client = executor._session.client
     (id,) = {executor.options(zone="Europe/Berlin").schedule("nightly", "@yearly", pow, 2, power) for power in (3, 4)}
     job = client.call("POST", f"/schedules/{id}/run").json()["id"]
@@ -162,7 +162,7 @@ def test_a_schedule_runs_the_function_of_the_last_deployment(executor):  # noqa:
 
 
 @pytest.mark.not_core
-def test_options_that_mean_something_else_are_refused(executor):  # noqa: F811
+def test_options_that_mean_something_else_are_refused(executor):
     for options, words in ({"countdown": 1}, "delay="), ({"retry_on": "OSError"}, "class"), ({"zone": "UTC"}, "sched"):
         with pytest.raises((TypeError, ValueError), match=words):
             executor.options(**options).spawn(abs, 1)
@@ -171,7 +171,7 @@ def test_options_that_mean_something_else_are_refused(executor):  # noqa: F811
     assert millrace.current_call() is None
 
 
-def test_an_error_of_the_initializer_is_retried_too(connect):  # noqa: F811
+def test_an_error_of_the_initializer_is_retried_too(connect):
     def open_database():
         if __import__("millrace").current_call().attempt == 1:
             raise ConnectionRefusedError
@@ -179,7 +179,7 @@ def test_an_error_of_the_initializer_is_retried_too(connect):  # noqa: F811
     assert (call.result(120), call.job.refresh().record["attempt"]) == (1, 2)
 
 
-def test_a_file_at_a_path_of_the_arguments_is_no_scratch_file(executor):  # noqa: F811
+def test_a_file_at_a_path_of_the_arguments_is_no_scratch_file(executor):
     def store(path):
         os.makedirs(os.path.dirname(path))
         open(path, "w").close()

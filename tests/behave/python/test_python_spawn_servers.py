@@ -9,7 +9,7 @@ import threading
 import time
 
 import pytest
-from test_python_spawn import connect, executor, fleet, requests, run, start  # noqa: F401 (fixtures)
+from spawners import connect, executor, fleet, requests, run, start  # noqa: F401 (fixtures)
 
 from python_client import millrace
 
@@ -23,7 +23,7 @@ def write(files):
 """
 
 
-def test_requests_that_wait_for_each_other_share_the_patience(requests, monkeypatch):  # noqa: F811
+def test_requests_that_wait_for_each_other_share_the_patience(requests, monkeypatch):
     sleeps, sleep = [], time.sleep
     monkeypatch.setattr(time, "sleep", lambda seconds: sleeps.append(seconds) or sleep(seconds))
     with socket.socket() as nobody, concurrent.futures.ThreadPoolExecutor(8) as threads:
@@ -34,7 +34,7 @@ def test_requests_that_wait_for_each_other_share_the_patience(requests, monkeypa
     assert all(isinstance(error, millrace.GatewayAway) for error in errors) and sum(sleeps) < 3
 
 
-def test_a_spawn_gives_up_on_a_quota(connect):  # noqa: F811
+def test_a_spawn_gives_up_on_a_quota(connect):
     tight = connect("tight", patience=1, delay=3600)
     first = tight.spawn(abs, 1)
     with pytest.raises(millrace.Refused, match="over-limit"):
@@ -42,7 +42,7 @@ def test_a_spawn_gives_up_on_a_quota(connect):  # noqa: F811
     first.cancel()
 
 
-def test_the_awaits_of_a_call_share_a_thread(executor):  # noqa: F811
+def test_the_awaits_of_a_call_share_a_thread(executor):
     async def main():
         call = await executor.options(delay=3600).spawn_async(abs, 1)
         for _ in range(20):
@@ -53,7 +53,7 @@ def test_the_awaits_of_a_call_share_a_thread(executor):  # noqa: F811
 
 
 @pytest.mark.parametrize("size", [10, 2_000_000])
-def test_an_upload_passes_with_its_position(executor, size):  # noqa: F811
+def test_an_upload_passes_with_its_position(executor, size):
     with tempfile.SpooledTemporaryFile(1000) as upload:
         upload.write(bytes(size))
         upload.seek(3)
@@ -63,7 +63,7 @@ def test_an_upload_passes_with_its_position(executor, size):  # noqa: F811
 @pytest.mark.parametrize("before", ["", "fleet.spawn(abs, 1)"], ids=["first spawn", "later spawn"])
 @pytest.mark.parametrize("lines", ["import shop.tasks; fleet = millrace.Executor()",
                                    "fleet = millrace.Executor(); import shop.tasks"])
-def test_a_call_runs_the_imported_code_after_a_deployment(run, lines, before):  # noqa: F811
+def test_a_call_runs_the_imported_code_after_a_deployment(run, lines, before):
     assert run(PACKAGE + f"""
 write({{"shop/__init__.py": "", "shop/old.py": "UNIT = 'euros'", "shop/a.css": "",
        "shop/tasks.py": "from . import old\\ndef unit(): return old.UNIT"}})
@@ -74,7 +74,7 @@ print(fleet.spawn(shop.tasks.unit).result(120))
 """) == ["euros"]
 
 
-def test_a_spawn_raises_if_the_imported_code_is_gone(run):  # noqa: F811
+def test_a_spawn_raises_if_the_imported_code_is_gone(run):
     assert run("""
 open("tasks.py", "w").write("def predict(): return 'new'")
 try:
@@ -84,7 +84,7 @@ except millrace.DiffersFromLocal as error:
 """) == ["True"]
 
 
-def test_what_git_ignores_in_a_package_stays_unless_it_is_code_and_changes_no_program(run):  # noqa: F811
+def test_what_git_ignores_in_a_package_stays_unless_it_is_code_and_changes_no_program(run):
     sent = "__init__.py _version.py data.csv de.mo forced.db lazy.py lib.so tasks.py"
     assert run(PACKAGE + """
 write({".gitignore": "uploads/\\nmade/\\n*.db\\n*.so\\n*.mo\\n_version.py",
@@ -105,7 +105,7 @@ assert fleet._session.delivery.sources.current().archive().digest != archive.dig
 
 
 @pytest.mark.parametrize("change, before", [("CENTS = 100", ""), ("return 5", "sys.dont_write_bytecode = True")])
-def test_a_change_before_the_first_executor_is_refused(run, change, before):  # noqa: F811
+def test_a_change_before_the_first_executor_is_refused(run, change, before):
     assert run(PACKAGE + f"""
 import sys
 sys.dont_write_bytecode = False
@@ -121,7 +121,7 @@ except millrace.DiffersFromLocal as error:
 """) == ["True"]
 
 
-def test_modules_that_a_deployment_has_removed_still_travel(run):  # noqa: F811
+def test_modules_that_a_deployment_has_removed_still_travel(run):
     assert run(PACKAGE + """
 import shutil
 write({"prices.py": "def rate(): return 5", "shop/__init__.py": "",
@@ -134,7 +134,7 @@ print(fleet.spawn(shop.tasks.total).result(120))
 """) == ["10"]
 
 
-def test_a_call_that_misses_a_file_of_an_ignored_folder_fails(run):  # noqa: F811
+def test_a_call_that_misses_a_file_of_an_ignored_folder_fails(run):
     assert run(PACKAGE + """
 write({".gitignore": "data/", "shop/data/rates.json": "{}",
        "shop/__init__.py": "import pathlib\\ndef has(): return (pathlib.Path(__file__).parent / 'data' / 'rates.json')"
@@ -145,7 +145,7 @@ print(millrace.Executor().spawn(shop.has).job.wait(120).state)
 """) == ["failed"]
 
 
-def test_a_large_upload_of_flask_passes_with_its_name(executor):  # noqa: F811
+def test_a_large_upload_of_flask_passes_with_its_name(executor):
     from werkzeug.datastructures import FileStorage
     with tempfile.SpooledTemporaryFile(1000) as stream:
         stream.write(bytes(2000))
@@ -154,7 +154,7 @@ def test_a_large_upload_of_flask_passes_with_its_name(executor):  # noqa: F811
         assert call.result(120) == ("a.csv", 2000)
 
 
-def test_tiny_jobs_leave_a_warm_process(fleet, connect):  # noqa: F811
+def test_tiny_jobs_leave_a_warm_process(fleet, connect):
     fleet.workers[0].stop()
     worker = fleet.start_worker(MILLRACE_KINDS="run,hash", MILLRACE_SLOTS=2)
     try:

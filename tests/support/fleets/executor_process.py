@@ -173,7 +173,7 @@ def start():
     started = []
 
     def make(**options):
-        started.append(Executor(**options).__enter__())
+        started.append(Executor(**options))
         return started[-1]
 
     yield make

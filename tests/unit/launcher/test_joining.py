@@ -229,10 +229,10 @@ def test_a_fleet_that_is_not_shared_refuses_readable_vouchers(tmp_path, monkeypa
     monkeypatch.setenv("MILLRACE_EXEC_COMMAND", f"{BUILD}/millrace-exec-command")
     monkeypatch.setenv("MILLRACE_ENVIRONMENTS_FILE", str(listed))
     monkeypatch.setenv("MILLRACE_IN_PLACE_DIR", str(shown / "vouchers"))
-    share.refuse_readable_unshared(Folder(tmp_path / "data"), 1)
+    share.refuse_readable_unshared(Folder(tmp_path / "data"), 1, {})
     (shown / "vouchers").mkdir()
     with pytest.raises(Refused, match="set MILLRACE_IN_PLACE_DIR"):
-        share.refuse_readable_unshared(Folder(tmp_path / "data"), 1)
+        share.refuse_readable_unshared(Folder(tmp_path / "data"), 1, {})
 
 
 @pytest.mark.parametrize(("seconds", "slurm", "expected"), [

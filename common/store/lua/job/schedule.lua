@@ -202,7 +202,7 @@ local function find_namesakes(name, sender)
 end
 
 -- A due time that has not been served yet stays, unless the times change.
-local function replace(text, due, idem, wanted)
+local function replace_schedule(text, due, idem, wanted)
     local key = 'schedule:' .. id
     local old, new = document_of(call('HGET', key, 'text')), document_of(text)
     needs().set(key, call('HGET', NEEDS, id) or '', nil)
@@ -307,7 +307,7 @@ if verb == 'make' then
         return repeated or namesakes[2] and 'stale' or 'full'
     elseif namesakes[1] then
         id, key = namesakes[1], 'schedule:' .. namesakes[1]
-        replace(ARGV[4], ARGV[6], ARGV[7], ARGV[8])
+        replace_schedule(ARGV[4], ARGV[6], ARGV[7], ARGV[8])
     else
         call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')
         set_due(ARGV[6])
