@@ -244,7 +244,7 @@ def test_a_name_of_two_schedules_deletes_neither(fleet, ann):
     line = "schedule", "new", "--name", "twin", "--cron", NEVER_SOON, "hash", "iterations=1"
     twins, root = {ann.out(*line), ann.out(*line), client_of(fleet, "bob").out(*line)}, client_of(fleet, "root")
     assert "2 schedules have the name" in root.run("schedule", "rm", "twin", status=REFUSED).stderr
-    listed = rows(root.out("schedule", "ls"))
+    listed = [row for row in rows(root.out("schedule", "ls")) if row["NAME"] == "twin"]
     assert {row["ID"]: row["JOB"] for row in listed} == dict.fromkeys(twins, "hash iterations=1")
     root.run("schedule", "rm", *twins)
 

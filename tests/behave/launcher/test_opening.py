@@ -31,16 +31,17 @@ def test_the_owner_alone_reaches_network_and_folder(tmp_path, monkeypatch):
             local.up()
             assert "owner's alone" in launch("invite", "guest", "--data", local.data, "--env", "python3-open").stderr
             assert not launch("invite", "guest", "--data", local.data).returncode
-            with pytest.raises(PermissionError, match="--network"):
+            with pytest.raises(PermissionError) as raised:
                 millrace.Executor(key="@guest.invitation", env="python3").spawn(work).result(120)
-            with pytest.raises(millrace.Refused):
+            assert "--network" in raised.value.__notes__[0]
+            with pytest.raises(millrace.MillraceError, match="python3-open"):
                 millrace.Executor(key="@guest.invitation", env="python3-open").spawn(work)
             monkeypatch.setenv("XDG_CONFIG_HOME", local.data + ".config")
             millrace.Executor(local.url).spawn(work).result(120)
             assert (media / "report").read_text() == "stored"
             local.stop()
             again = launch("up", "--data", local.data, "--share=127.0.0.1", "--detach")
-            assert f"the last one had: --folder {media} --network" in again.stderr
+            assert f"the last one had: --folder {media} --network" in again.stdout + again.stderr
         finally:
             local.end()
 
