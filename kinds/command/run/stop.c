@@ -22,8 +22,9 @@ int64_t stop_overdue_s(const struct run *r) { return r->task->overdue_s ? atomic
 
 static void serve(struct run *r, struct pollfd *out)
 {
-    struct pollfd fds[] = {*out, {r->guard.errors, POLLIN, 0}, {r->guard.progress, POLLIN, 0}, {r->proxy.fd, POLLIN, 0}};
-    char          bytes[READ_BYTES];
+    struct pollfd fds[] = {
+        *out, {r->guard.errors, POLLIN, 0}, {r->guard.progress, POLLIN, 0}, {r->proxy.fd, POLLIN, 0}};
+    char bytes[READ_BYTES];
 
     if (poll(fds, countof(fds), CHECK_MS) < 1)
         return;

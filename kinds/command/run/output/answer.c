@@ -8,7 +8,7 @@
 #include "kinds/command/run/output/tail.h"
 
 #define DIGITS_MAX 18
-#define FAILURE_MAX (256 * 1024)
+#define FAILURE_MAX (256UL * 1024)
 
 static enum err refuse_line(const struct answer *a)
 {

@@ -20,7 +20,8 @@
 /* Also in the words of Open MPI, R and node. */
 #define NO_SOCKET "[Ss]ocket.*" DENIED "|socket\\(\\) failed with errno=13|server socket failed|(listen|connect) EACCES"
 /* Of libpq, MySQL's clients, requests, urllib and httpx. */
-#define NO_SERVER "connection is bad|connection to server|Can't connect to|Failed to establish|urlopen error|ConnectError"
+#define NO_SERVER                                                                                                      \
+    "connection is bad|connection to server|Can't connect to|Failed to establish|urlopen error|ConnectError"
 
 #define CLOSED_TMP                                                                                                     \
     "/tmp and /dev/shm are closed on this worker (Landlock). Use $TMPDIR for scratch files, and relative paths for "   \

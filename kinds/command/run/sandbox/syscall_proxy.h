@@ -23,10 +23,10 @@ struct syscall_proxy {
     bool  is_listening; /* fd is the listener */
     int   program_end;  /* the other end of that socket, for walls.h */
     int   shm;
-    char *home;         /* owned: real path of the private folder */
+    char *home; /* owned: real path of the private folder */
 
-    char *const *writable; /* borrowed: as in struct sandbox */
-    pid_t ancestors[2]; /* set by the caller: the job's processes descend from these; 0: none */
+    char *const *writable;     /* borrowed: as in struct sandbox */
+    pid_t        ancestors[2]; /* set by the caller: the job's processes descend from these; 0: none */
 };
 #define SYSCALL_PROXY_NONE ((struct syscall_proxy){.fd = -1, .program_end = -1, .shm = -1})
 
