@@ -63,7 +63,7 @@ class Done(ctypes.Structure):
                 ("raised", ctypes.c_int64), ("cause", ctypes.c_char * 400), ("last_lines", ctypes.c_char * 4096),
                 ("need", ctypes.c_uint32), ("need_value", ctypes.c_char * 512),
                 ("blames_environment", ctypes.c_uint32), ("is_unstarted", ctypes.c_uint32),
-                ("is_final", ctypes.c_uint32), ("disk", ctypes.c_int64 * 2),
+                ("is_final", ctypes.c_uint32), ("exception_bytes", ctypes.c_uint32), ("disk", ctypes.c_int64 * 2),
                 ("stderr_bytes", ctypes.c_int64), ("files", ctypes.c_int64), ("files_names", ctypes.c_char * 128 * 3),
                 ("lost", ctypes.c_int64), ("skipped", ctypes.c_int64),
                 ("lost_names", ctypes.c_char * 128 * 3), ("temporary", ctypes.c_int64),
