@@ -164,7 +164,8 @@ class Retries:
         if now + pause - self._since > seconds:
             _give_up(fault)
         if now + pause - self._since >= UNREPORTED_SECONDS:
-            patience.report_once(f"{str(fault).rstrip('.')}; trying again for up to {seconds:g} s", pause)
+            limit = min(seconds, round(self.deadline - self._since, 0))
+            patience.report_once(f"{str(fault).rstrip('.')}; trying again for up to {limit:g} s", pause)
         time.sleep(max(min(pause, self.deadline - now), 0))
         if now + pause >= self.deadline:
             if now - patience.failing_since > seconds:  # ends a loop that waits again after each TimeoutError

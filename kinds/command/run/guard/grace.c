@@ -16,25 +16,21 @@
 #define CHECK_MS 10
 #define READ_BYTES (64 * 1024)
 
-static void terminate(pid_t target)
-{
-    kill(target, SIGTERM);
-    kill(target, SIGCONT); /* a stopped process runs no handler */
-}
-
 /* Lists them first, to spare the commands that a handler starts. The signal to the group misses no new fork. */
 static void terminate_all(pid_t group)
 {
-    struct buf pids = {0};
+    struct buf pids = {0}, targets = {0};
     int        pid;
 
     tree_list_below(&pids, getpid());
-    terminate(-group);
+    buf_append(&targets, &(int){-group}, sizeof pid);
     for (size_t at = 0; at < pids.len; at += sizeof pid) {
         memcpy(&pid, pids.data + at, sizeof pid);
         if (getpgid(pid) != group)
-            terminate(pid);
+            buf_append(&targets, &pid, sizeof pid);
     }
+    tree_terminate(&targets);
+    buf_free(&targets);
     buf_free(&pids);
 }
 

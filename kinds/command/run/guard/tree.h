@@ -19,7 +19,7 @@ void tree_kill_below(pid_t parent);
 /* Appends the ids of all descendants, as int, parents first. parent 0: none. */
 void tree_list_below(struct buf *pids, pid_t parent);
 
-void tree_terminate(const struct buf *pids); /* sends SIGTERM */
+void tree_terminate(const struct buf *pids); /* sends SIGTERM; a negative id names a process group */
 bool tree_has_live(const struct buf *pids);  /* zombies do not count */
 
 #endif
