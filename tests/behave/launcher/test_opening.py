@@ -69,6 +69,12 @@ def test_a_folder_with_the_fleets_own_files_is_refused(tmp_path, folder, words):
     assert ended.returncode and any(one in ended.stderr for one in words.split("|"))
 
 
+def test_a_folder_inside_another_is_refused(tmp_path):
+    (inner := tmp_path / "media/inner").mkdir(parents=True)
+    ended = launch("up", "--data", tmp_path / "data", "--port", "0", "--folder", inner, "--folder", inner.parent)
+    assert ended.returncode and f"includes {inner}; leave that one out" in ended.stderr
+
+
 @pytest.mark.parametrize("sandbox", SANDBOXES)
 def test_a_program_changes_only_the_writable_folder_and_cleans_up_after_a_cancel(no_workers, sandbox,  # noqa: F811
                                                                                  tmp_path):

@@ -74,6 +74,27 @@ print(fleet.spawn(shop.tasks.unit).result(120))
 """) == ["euros"]
 
 
+def test_a_call_runs_the_imported_extension_after_a_deployment(run):
+    assert run(PACKAGE + """
+import sysconfig
+def deploy(rate):
+    source = f'''#include <Python.h>
+        static PyObject *rate(PyObject *, PyObject *) {{ return PyLong_FromLong({rate}); }}
+        static PyMethodDef methods[] = {{{{"rate", rate, METH_NOARGS}}, {{}}}};
+        static PyModuleDef module = {{PyModuleDef_HEAD_INIT, "fast", nullptr, -1, methods}};
+        PyMODINIT_FUNC PyInit_fast() {{ return PyModule_Create(&module); }}'''
+    subprocess.run(["cc", "-std=c23", "-shared", "-fPIC", "-I", sysconfig.get_path("include"), "-xc", "-", "-o", "new"],
+                   input=source, text=True, check=True)
+    os.replace("new", "shop/fast.so")
+write({"shop/__init__.py": "from . import fast\\ndef rate(): return fast.rate()"})
+deploy(5)
+fleet = millrace.Executor()
+import shop
+deploy(7)
+print(fleet.spawn(shop.rate).result(120))
+""") == ["5"]
+
+
 def test_a_spawn_raises_if_the_imported_code_is_gone(run):
     assert run("""
 open("tasks.py", "w").write("def predict(): return 'new'")
