@@ -263,6 +263,8 @@ def _public_marks(snapshot: Snapshot, archive: Archive) -> dict[str, int | None]
     """A mark lets others test guesses at a password. So the fleet gets one only if it has the variable's name and value
     anyway, as with a default in the code. Of other variables it gets the name."""
     code = b"".join(piece.data for piece in snapshot.definitions.pickled.parts if len(piece.data) < LARGE_BYTES)
+    if (last := archive.last_marks) and last[0] is snapshot.state and last[1] == code:  # each spawned call has a pack
+        return last[2]
     regional = dict(snapshot.state.regional)
 
     def is_sent(text: bytes) -> bool:
@@ -272,8 +274,10 @@ def _public_marks(snapshot: Snapshot, archive: Archive) -> dict[str, int | None]
         return (is_sent(os.fsencode(name)) and mark_of(value := os.environ.get(name, "")) == mark
                 and is_sent(os.fsencode(value)))
 
-    return {name: mark if name in regional or is_public(name, mark) else None
-            for name, mark in snapshot.state.environment.items()}
+    marks = {name: mark if name in regional or is_public(name, mark) else None
+             for name, mark in snapshot.state.environment.items()}
+    archive.last_marks = snapshot.state, code, marks
+    return marks
 
 
 def _with_files(pack: str, jobs: list[PlannedJob], blobs: set[str]) -> Iterator[tuple[PlannedJob, list[str]]]:

@@ -21,6 +21,7 @@ from .silence import OnSilence, WatchedSocket, has_input, ignore, is_socket_time
 
 SLOW_CONNECT_SECONDS = 2.5
 IDLE_MAX = 32
+SMALL_BYTES = 16384  # such a body goes in one write with its head, so that the gateway wakes once
 FAULTS = (OSError, http.client.HTTPException)
 PROBES = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 3, "TCP_KEEPCNT": 9}  # detect a dead host during a long poll
 
@@ -220,6 +221,8 @@ def _send(connection: http.client.HTTPConnection, request: Request) -> bool:
         connection.putheader("Content-Type", body.content_type)
     if body or request.method in ("POST", "PUT"):
         connection.putheader("Content-Length", str(body.length if body else 0))
+    if body and body.length <= SMALL_BYTES:
+        _watched(connection).tail, body = b"".join(map(bytes, body.blocks())), None
     try:
         connection.endheaders()
     except OSError as error:

@@ -28,10 +28,11 @@ class WatchedSocket:
         sock.settimeout(TICK_SECONDS)
         self.sock = sock
         self.on_silence: OnSilence = ignore
+        self.tail = b""  # is sent with the next data
         self.fileno, self.close = sock.fileno, sock.close
 
     def sendall(self, data: bytes | memoryview) -> None:
-        rest = memoryview(data)
+        rest, self.tail = memoryview(bytes(data) + self.tail if self.tail else data), b""
         while rest.nbytes:
             rest = rest.cast("B")[self.transfer(self.sock.send, rest):]
 

@@ -43,6 +43,7 @@ class Archive:
         self.data, self.large = program.archive(files, imported, large, collects, self.chosen), large
         self.digest = hashlib.sha256(self.data).hexdigest()
         self.searched: set[str] = set()  # the patterns that lookups.py has compared with it
+        self.last_marks: tuple[object, bytes, dict[str, int | None]] | None = None  # of named_sending.py
         self.has_text = functools.cache(self.data.__contains__)
 
     def has(self, name: str) -> bool:
