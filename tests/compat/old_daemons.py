@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Within `released(fleet)`, the fleet starts the gateways and workers of a release, by default 0.3.0."""
+"""Within `released(fleet, number)`, the fleet starts the gateways and workers of a release."""
 
 import contextlib
 
@@ -10,7 +10,7 @@ from harness import BUILD
 
 
 @contextlib.contextmanager
-def released(fleet, number=3):
+def released(fleet, number):
     try:
         fleet.build = versions.programs(versions.numbered(number))
     except versions.NoHistory as error:

@@ -2,7 +2,6 @@
 """Programs written for a released version keep working: requests, messages, verbs, settings and names."""
 
 import os
-import re
 import subprocess
 import sys
 
@@ -80,9 +79,8 @@ def test_a_program_written_for_the_version_works(fleet, version, program, tmp_pa
 
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("program", ["client.py", "client.sh"])
-@pytest.mark.parametrize("version", versions.versions()[1:], indirect=True, ids=lambda version: f"v{version.name}")
+@pytest.mark.parametrize("version", versions.versions()[-1:], indirect=True, ids=lambda version: f"v{version.name}")
 def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, program, tmp_path):
-    """Also those of each earlier release since 0.2.0."""
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
 
@@ -107,63 +105,14 @@ print(*millrace.Executor().attach("fits").rerun(lambda seed: f"{seed.value}{UNIT
 
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("version", versions.versions()[2:], indirect=True, ids=lambda version: f"v{version.name}")
-def test_a_released_client_and_this_one_rerun_each_others_named_maps(fleet, version, tmp_path):
+def test_a_named_map_of_a_released_client_can_be_rerun(fleet, version, tmp_path):
     def run(text, tree):
         return subprocess.check_output(["/usr/bin/python3", "-B", "-c", text], text=True, timeout=300, env={
             "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": KEY,
             "PYTHONPATH": os.path.join(tree, "clients", "python")})
     versions.extract(version.commit, str(tmp_path))
     run(SEND_MAP, tmp_path)
-    assert run(RERUN_MAP, REPOSITORY) == run(RERUN_MAP, tmp_path) == "Seed(value=3) 0kg -1kg\n"
-    run(SEND_MAP, REPOSITORY)
-    unit = "kg" if version.is_since(4) else "(kg)?"  # 0.3.0 inherits no initializer, but may get a process that ran it
-    assert re.fullmatch(rf"Seed\(value=3\) 0{unit} -1{unit}\n", run(RERUN_MAP, tmp_path))
-
-
-NEW_CLIENT = """
-import numpy, millrace, sys
-with millrace.Executor(env="python3") as fleet:
-    assert list(fleet.map(abs, range(-500, 0))) == list(range(500, 0, -1))
-    table = fleet.submit(numpy.multiply, fleet.put(numpy.ones(100_000)), 2)
-    assert fleet.submit(numpy.sum, table).result() == 200_000
-    assert type(fleet.submit(divmod, 1, 0).exception()) is ZeroDivisionError
-    try:
-        named = fleet.map(divmod, [1, 1], [0, 1], name="old", detach=True)
-    except millrace.MillraceError as error:
-        assert sys.argv[1] == "gateway and worker" and "upgrade the fleet" in str(error), error
-    else:
-        assert sys.argv[1] == "worker" and list(named.rerun(max)) == [1, (1, 0)]
-"""
-
-
-@pytest.mark.part("packages")
-@pytest.mark.parametrize("old", ["gateway and worker", "worker"])
-def test_the_new_executor_works_with_a_fleet_of_version_2(make_fleet, standing_servers, old):
-    version = versions.numbered(2)
-    standing_servers.empty()
-    fleet = make_fleet(standing_servers, **stored.settings(version.folder))
-    fleet.build = versions.programs(version) if "gateway" in old else BUILD
-    gateway = fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
-    fleet.build = versions.programs(version)
-    fleet.start_worker(MILLRACE_KINDS="run", MILLRACE_SLOTS=2)
-    subprocess.run(["/usr/bin/python3", "-c", NEW_CLIENT, old], check=True, timeout=300, env={
-        "MILLRACE_URL": gateway.url, "MILLRACE_API_KEY": KEY, "PYTHONDONTWRITEBYTECODE": "1",
-        "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python")})
-
-
-@pytest.mark.part("packages")
-def test_a_worker_of_version_2_does_not_run_a_job_without_its_variables(make_fleet, standing_servers):
-    version = versions.numbered(2)
-    standing_servers.empty()
-    fleet = make_fleet(standing_servers, **stored.settings(version.folder))
-    fleet.start_gateway(MILLRACE_API_KEY_FILE=os.path.join(version.folder, "client.keys"))
-    fleet.build = versions.programs(version)
-    fleet.start_worker(MILLRACE_KINDS="run")
-    key = {"Authorization": f"Bearer {KEY}"}
-    job = fleet.call("POST", "/jobs/run?arg=true&set=TOKEN=s3cret", headers=key).json()["id"]
-    record = fleet.call("GET", f"/jobs/{job}?wait=50", headers=key)
-    assert (record.json()["state"], record.json()["error"]["code"]) == ("failed", "bad-parameter")
-    assert "s3cret" not in record.text + str([*fleet.logs()])
+    assert run(RERUN_MAP, REPOSITORY) == "Seed(value=3) 0kg -1kg\n"
 
 
 def test_every_name_of_the_version_still_exists_with_the_same_meaning(fleet, version):

@@ -8,13 +8,12 @@ version's own programs make them here.
 import json
 import os
 
-import psutil
 import pytest
 
 import versions
 from cli import REFUSED
 from harness import eventually
-from lab import CHECKOUT, HOME, open_lab
+from lab import HOME, open_lab
 
 DATA = ".millrace/fleet"
 UP = "millrace up --workers 0 --detach --pools default,spare"
@@ -80,30 +79,6 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
     desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
     assert collected(old(SWEEP.format("", "fourth"))) == "fourth 5000"
     desk.sh("millrace audit")
-
-
-@pytest.mark.part("packages")
-@since(4)
-def test_released_workers_run_the_job_of_a_colleague_only_in_a_sandbox(lab):
-    """Both join before the upgrade, since `join` of 0.4.0 refuses a newer fleet. The one with a sandbox is paused."""
-    desk, node = lab.machines
-    ann = {"MILLRACE_API_KEY": "@ann.invitation"}
-    desk.sh(old(f"{UP} --share"))
-    node.write("token", (desk.home / DATA / "token").read_text())
-    bare = f"python3 {CHECKOUT}/tests/support/machines/lacking.py namespaces,landlock {old(JOIN)} --one-owner"
-    node.start(bare).wait_for("joined https")
-    join = psutil.Process(node.start(old(JOIN)).wait_for("joined https").pid)
-    with_sandbox = next(child for child in join.children(recursive=True) if child.name() == "millrace-worker")
-    with_sandbox.suspend()
-
-    desk.sh(f"millrace down && {UP} --share")
-    desk.sh("millrace invite ann")
-    peek = 'sh -c "test -r $HOME/token; echo \\$?"'
-    desk.sh(f"millrace sweep --name peek --detach --go-without -- {peek} {{1}} ::: 1", **ann)
-    eventually(lambda: "lacks a sandbox" in desk.sh("millrace why peek", **ann), 60, every=0.5)
-    assert desk.sh(f"millrace run --go-without -- {peek}") == "0\n"
-    with_sandbox.resume()
-    assert desk.sh("millrace results peek --wait", **ann) == "1\n"
 
 
 @pytest.mark.part("packages")

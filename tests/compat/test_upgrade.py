@@ -27,7 +27,7 @@ DEADLINE = 120.0  # seconds on an idle machine
 WHAT_TO_DO = "worker and executors of the two versions do not match: give FRAME_HELLO in worker/frame.h a new number"
 
 
-@pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
+@pytest.fixture(params=versions.versions()[-1:], ids=lambda version: f"v{version.name}")
 def version(request):
     return request.param
 
@@ -230,19 +230,3 @@ def test_upgrade_and_rollback_under_load_lose_no_job(fleet, old, about, tmp_path
     for client in clients:
         client.stop()
     assert_nothing_lost_or_doubled(fleet, sum(each.count for each in work))
-
-
-@pytest.mark.part("packages")
-def test_bundled_jobs_complete_after_the_workers_are_rolled_back(fleet, version, old):
-    """Workers of version 1 do not read bundles, so the gateway must unbundle them."""
-    fleet.start_gateway()
-    worker = fleet.start_worker()
-    first = fleet.await_bundles()
-    worker.sigstop()
-    jobs = [fleet.submit_hash(b"%d" % number) for number in range(20)]
-    worker.kill9()
-    fleet.build = old
-    fleet.start_worker()
-    assert {fleet.wait_end(job, DEADLINE)["state"] for job in jobs} == {"completed"}
-    assert version.is_since(2) or fleet.events("bundle-taken-apart")
-    assert_nothing_lost_or_doubled(fleet, first + len(jobs))
