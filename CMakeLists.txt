@@ -8,11 +8,6 @@ if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR)
         "  cmake --install millrace-build --prefix PREFIX\n"
         "or let ExternalProject_Add do these steps as part of your build; docs/start/install.md has an example.")
 endif()
-# Up to 0.4.0 the presets set this option, and a build folder would keep it. project() replaces the cached version.
-if(MILLRACE_WERROR AND CMAKE_PROJECT_VERSION AND CMAKE_PROJECT_VERSION VERSION_LESS 0.5.0)
-    message(STATUS "Warnings are no longer errors in this build folder; -DMILLRACE_WERROR=ON switches that on again")
-    unset(MILLRACE_WERROR CACHE)
-endif()
 # The version of all programs, packages and images: docs/internals/releasing.md.
 project(millrace VERSION 0.7.0 LANGUAGES C CXX)
 

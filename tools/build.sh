@@ -32,9 +32,7 @@ warnings() { grep ': warning: ' "$log" | grep -v '^ninja: '; }
 build() {
     was_conda=OFF
     if grep -qs '^MILLRACE_CONDA:.*=ON' "build/$preset/CMakeCache.txt"; then was_conda=ON; fi
-    # The cache has the paths of compilers and libraries, perhaps of those that an earlier release was built with.
-    if [ "$was_conda" != "$is_conda" ] ||
-        grep -qs 'C_COMPILER_VERSION "1[0-5]\.' "build/$preset"/CMakeFiles/*/CMakeCCompiler.cmake; then
+    if [ "$was_conda" != "$is_conda" ]; then # the cache has the paths of compilers and libraries
         options="--fresh $options"
     fi
     # shellcheck disable=SC2086 # a list of words

@@ -77,8 +77,6 @@ def _worker_size(options: argparse.Namespace) -> dict[str, str]:
     size = machine.worker_settings(options.slots, options.memory, max(1, options.workers[1]))
     if layout.IS_RUN_SCRIPT:
         size.update(MILLRACE_SLOTS=str(options.slots or machine.cpus()), MILLRACE_MEMORY_TOTAL=str(options.memory))
-        if not options.memory and "MILLRACE_MEMORY_TOTAL" not in os.environ:
-            del size["MILLRACE_MEMORY_TOTAL"]  # MILLRACE_BUILD may name an older release, which would refuse it
     return size
 
 

@@ -3,8 +3,6 @@
 
     DIR/cache/       the workers' cache of blobs, with MILLRACE_BLOB_BUCKET; DIR/blobs is then the gateway's alone
     DIR/worker-key   their key for /blobs, if the gateway also requires keys
-
-A fleet without buckets gets no further setting, so MILLRACE_BUILD may name the programs of an older release.
 """
 
 import os

@@ -47,7 +47,7 @@ def millrace(*words, **env):
 
 
 @inspects_processes
-def test_without_buckets_workers_get_no_setting_that_an_older_release_refuses(start):
+def test_without_buckets_workers_get_no_further_setting_or_credential(start):
     local = start(AWS_SECRET_ACCESS_KEY="secret")
     worker, gateway = environment_of(local, "worker-1"), environment_of(local, "gateway")
     assert set(worker) - set(gateway) == {"MILLRACE_READY_FILE"}

@@ -211,15 +211,6 @@ def test_a_warning_fails_only_the_strict_build_even_if_nothing_is_left_to_compil
     assert run("build").stderr == strict() == ""  # neither compiles again
 
 
-@pytest.mark.not_core
-@pytest.mark.parametrize("version, has_werror", [("0.4.0", False), ("0.5.0", True)])
-def test_a_build_folder_keeps_werror_only_if_no_earlier_preset_has_set_it(tmp_path, version, has_werror):
-    assert "WERROR" not in Path(REPOSITORY, "CMakePresets.json").read_text().upper()
-    (tmp_path / "CMakeCache.txt").write_text(f"CMAKE_PROJECT_VERSION:STATIC={version}\nMILLRACE_WERROR:BOOL=ON\n")
-    subprocess.run(["cmake", "--preset", "release", "-B", tmp_path], cwd=REPOSITORY, check=True)
-    assert ("-Werror" in (tmp_path / "compile_commands.json").read_text()) == has_werror
-
-
 # ---- the toolchain
 
 
@@ -278,14 +269,6 @@ def test_an_old_tool_is_named_if_there_is_no_conda_client(run, tmp_path, section
     make_programs(tmp_path / "bin", version, program)
     errors = run("install", section, status=1).stderr
     assert f"needs {needed} or newer" in errors and "micromamba is a single program" in errors
-
-
-def test_a_build_folder_of_an_old_compiler_is_configured_again(run, tmp_path):
-    run("build")
-    found, = (tmp_path / "build/release/CMakeFiles").glob("[0-9]*")
-    (found / "CMakeCCompiler.cmake").write_text('set(CMAKE_C_COMPILER_VERSION "12.2.0")\n')
-    run("build")
-    assert not (found / "CMakeCCompiler.cmake").exists()
 
 
 @pytest.mark.not_core
