@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/client/calls.h"
 #include "cli/client/http.h"
 #include "cli/client/invitation.h"
 #include "cli/client/vouchers.h"
@@ -149,6 +150,8 @@ static enum outcome run(struct cli *cli)
     o = verb->is_offline ? EXIT_OK : connect_gateway(cli);
     if (!o)
         o = verb->run(cli);
+    if (o == EXIT_REFUSED && cli->http && http_may_be_too_old(cli->http))
+        call_compare_versions(cli);
     if (!o && verb->prunes)
         vouchers_prune(cli, false, 0);
     return o;

@@ -72,7 +72,7 @@ LAYERS = {
         "_pickles/",
         "client job group many matmul parameters",
         "_http/",
-        "errors current durations futures progress rebuild _memory _durable _warn",
+        "errors current durations futures progress rebuild _memory _durable _version _warn",
         "packer/",
     ],
     LAUNCHER: [

@@ -17,7 +17,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 SECTIONS = ("Upgrade", "New", "Changed", "Fixed")
 VERSION_LINE = re.compile(r"^(project\(millrace VERSION )([0-9.]+)", re.MULTILINE)
-PACKAGE = "clients/python/millrace/__init__.py"
+PACKAGE = "clients/python/millrace/_version.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)
 CHART = "deploy/helm/millrace/Chart.yaml"
 CHART_LINE = re.compile(r"^((?:version|appVersion): )([0-9.]+)", re.MULTILINE)

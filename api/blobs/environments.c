@@ -49,31 +49,6 @@ static void put_entry(const json_t *entry, struct buf *out)
     free(text);
 }
 
-static bool has_several_pythons(const json_t *variants)
-{
-    const char *first = text_of(json_object_get(json_array_get(variants, 0), "platform"), "abi");
-
-    for (size_t i = 1; i < json_array_size(variants); i++)
-        if (strcmp(text_of(json_object_get(json_array_get(variants, i), "platform"), "abi"), first) != 0)
-            return true;
-    return false;
-}
-
-/* The Python package before 0.4.0 knows one version for each entry, and refuses to work without its own. So it gets an
- * entry for each variant. By name it takes the first or the last one; these have no version, which it accepts. */
-static void put_each_variant(json_t *entry, const json_t *variants, struct buf *out)
-{
-    json_t *unknown = json_pack("{s:{}, s:{}}", "versions", "platform");
-
-    for (size_t i = 0; i < json_array_size(variants) + 2; i++) {
-        json_t *variant = i ? json_array_get(variants, i - 1) : NULL;
-
-        json_object_update_existing(entry, variant ? variant : unknown);
-        put_entry(entry, out);
-    }
-    json_decref(unknown);
-}
-
 /* Any job could find this out. The values of variables stay out, because they may be secret. */
 static void add_view_of_jobs(const struct command *c, json_t *entry)
 {
@@ -95,9 +70,8 @@ static void add_view_of_jobs(const struct command *c, json_t *entry)
 static void put_environment(const struct request *r, const struct command *c, const struct store_reply *reply,
                             struct buf *out)
 {
-    const char *agent = request_header(r, "User-Agent");
-    json_t     *variants = reported(reply, c->name, "/variants", "[]");
-    json_t     *entry =
+    json_t *variants = reported(reply, c->name, "/variants", "[]");
+    json_t *entry =
         json_pack("{s:s, s:s, s:o, s:o, s:o, s:o, s:b, s:b}", "name", c->name, "interpreter", c->argv[0], "versions",
                   reported(reply, c->name, "", "{}"), "platform", reported(reply, c->name, "/platform", "{}"),
                   "variants", variants, "settling", reported(reply, c->name, "/settling", "false"), "allowed",
@@ -105,10 +79,7 @@ static void put_environment(const struct request *r, const struct command *c, co
 
     if (is_allowed(r, c))
         add_view_of_jobs(c, entry);
-    if (agent && strcmp(agent, "millrace-python") == 0 && has_several_pythons(variants))
-        put_each_variant(entry, variants, out);
-    else
-        put_entry(entry, out);
+    put_entry(entry, out);
     json_decref(entry);
 }
 

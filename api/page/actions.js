@@ -195,7 +195,6 @@ export const drain = (host) =>
         text: [
             "Its workers take no new jobs, and exit when the running ones have ended.",
             host.isPod ? "Kubernetes then restarts them." : "Only someone on that host can start them again.",
-            host.hasOldWorker ? "Those older than 0.4.0 cannot drain, and keep working." : "",
         ].join(" "),
         cancelLabel: "Keep it",
         okLabel: "Drain host",

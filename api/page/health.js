@@ -63,13 +63,9 @@ export const healthNotices = (ready, pools) => [
 const UNMENDED = "state=failed&replaced=0";
 
 /** Returns the counts of the failed jobs that nobody has replaced, and of the Python calls that raised. */
-export const failureCounts = () =>
-    Promise.all([
-        get(`/jobs/counts?${UNMENDED}`).catch(() => get("/jobs/counts?state=failed")) /* an older gateway */,
-        get("/jobs/counts?raised=1"),
-    ]);
+export const failureCounts = () => Promise.all([get(`/jobs/counts?${UNMENDED}`), get("/jobs/counts?raised=1")]);
 
-function mainCause({ states, causes, summary = causes }) {
+function mainCause({ states, summary }) {
     const [top] = summary;
     if (!top) return "";
     const share = top.count === states.failed ? "" : `${number(top.count)} of them: `;
@@ -116,11 +112,7 @@ export const withCode = (text) => text.split("`").map((part, i) => (i % 2 ? h("s
 const HOSTS_NAMED = 5;
 
 /** Returns the hosts on which failures gather, among the jobs of a group or the newest of all. */
-export const failingHosts = (group = "") =>
-    get(`/jobs/failing-hosts?group=${group}`).then(
-        ({ hosts }) => hosts,
-        () => [] /* during an upgrade, an older gateway may answer */,
-    );
+export const failingHosts = async (group = "") => (await get(`/jobs/failing-hosts?group=${group}`)).hosts;
 
 export const hostNotices = (hosts) => [
     ...hosts.slice(0, HOSTS_NAMED).map(({ says, example }) => {

@@ -5,7 +5,7 @@ import { get } from "./api.js";
 /** Returns {hash: {wait: [[upper bound, cumulative count], ..], run: [..]}, ..} for the last `hours`. */
 export async function fetchHistograms(hours) {
     const times = await get(`/history/times?period=${hours * 3600}`, 5000);
-    const { bounds, kinds } = times.fine ?? times; // a gateway of 0.4.0 may answer during an upgrade
+    const { bounds, kinds } = times.fine;
     const cumulative = (counts) => {
         let total = 0;
         return counts.map((count, i) => [bounds[i] ?? Infinity, (total += count)]);

@@ -31,7 +31,7 @@ const meter = (used, all, text) =>
         ? h("span", { class: "soft" }, "–")
         : [h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }), text()];
 
-const drainButton = (worker, all) =>
+const drainButton = (worker) =>
     mayOperate() &&
     worker.drained === false &&
     h(
@@ -40,17 +40,12 @@ const drainButton = (worker, all) =>
             class: "button bare small",
             "aria-label": `Drain ${worker.host}`,
             "data-name": worker.id,
-            onclick: () =>
-                drain({
-                    name: worker.host,
-                    isPod: worker.in_pod,
-                    hasOldWorker: all.some((w) => w.host === worker.host && w.drained === undefined),
-                }),
+            onclick: () => drain({ name: worker.host, isPod: worker.in_pod }),
         },
         "Drain",
     );
 
-const row = (worker, all, kindCount, failing) =>
+const row = (worker, kindCount, failing) =>
     h(
         "tr",
         null,
@@ -87,7 +82,7 @@ const row = (worker, all, kindCount, failing) =>
         h("td", { class: "keep full soft version" }, worker.version ?? "older"),
         h("td", { class: "right soft" }, String(worker.pid)),
         h("td", { class: "right soft" }, duration(seconds(worker.started))),
-        h("td", { class: "keep full right" }, drainButton(worker, all)),
+        h("td", { class: "keep full right" }, drainButton(worker)),
     );
 
 const COLUMNS = [
@@ -160,7 +155,7 @@ export function workers(main) {
         );
         setChildren(
             rows,
-            withNames(all).map((worker) => row(worker, all, kinds.length, failing)),
+            withNames(all).map((worker) => row(worker, kinds.length, failing)),
         );
         if (!all.length) box.replaceChildren(noWorker());
         else if (!listing.isConnected) box.replaceChildren(listing);

@@ -2,6 +2,8 @@
 /* calls.c - builds the path of an object, and prints the outcome of a change. */
 #include "cli/client/calls.h"
 
+#include <string.h>
+
 #include "cli/query.h"
 
 void transfer_init_object(struct transfer *t, const char *method, const char *collection, const char *id,
@@ -47,6 +49,25 @@ enum outcome call_delete(struct cli *cli, const char *collection, const char *id
     transfer_free(&t);
     json_decref(answer);
     return o;
+}
+
+void call_compare_versions(struct cli *cli)
+{
+    struct transfer t;
+    json_t         *health = NULL;
+    const char     *version;
+
+    transfer_init(&t, "GET", "/healthz");
+    t.is_optional = true;
+    if (!http_do(cli->http, &t))
+        health = json_loadb(t.answer.data, t.answer.len, 0, NULL);
+    version = text_of(health, "version");
+    if (*version && strverscmp(version, MILLRACE_VERSION) < 0)
+        complain("the fleet has Millrace %s, and this client " MILLRACE_VERSION "; if the request needs a newer "
+                 "feature, upgrade the fleet",
+                 version);
+    json_decref(health);
+    transfer_free(&t);
 }
 
 void print_created(const struct cli *cli, json_t *object)

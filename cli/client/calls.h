@@ -15,6 +15,9 @@ enum outcome call_exists(struct cli *cli, const char *collection, const char *id
 /* Makes a DELETE whose answer has no body, and prints "ID DONE", or with --json {"id":ID}. Prints any error. */
 enum outcome call_delete(struct cli *cli, const char *collection, const char *id, const char *suffix, const char *done);
 
+/* For after a refusal: says so if the gateway is of an older release than this program. */
+void call_compare_versions(struct cli *cli);
+
 /* Prints the id of a new object, or with --json the object, which is taken. Accepts NULL. */
 void print_created(const struct cli *cli, json_t *object);
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* diagnosis.h - the lines that follow a status: failing hosts, jobs that never get to their end, why jobs wait.
  *
- * They are additions, so a call that fails, as with an older gateway, prints nothing and changes no exit status. */
+ * They are additions, so a call that fails prints nothing and changes no exit status. */
 #ifndef MILLRACE_CLI_DIAGNOSIS_H
 #define MILLRACE_CLI_DIAGNOSIS_H
 

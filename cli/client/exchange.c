@@ -500,30 +500,20 @@ bool exchange_begin(struct exchange *x, const char *url, const char *bearer)
 
 /* ---- end -------------------------------------------------------------------------- */
 
-/* Gateways up to 0.3.0 give no subject, but their texts no longer change. */
-static enum err error_of(const char *code, const char *subject, const char *detail)
+/* subject may be NULL. */
+static enum err error_of(const char *code, const char *subject)
 {
-    static const struct {
-        enum err    err;
-        const char *old_text;
-    } cases[] = {{ERR_BUCKET_UNLISTED, "MILLRACE_BUCKETS_FILE"}, {ERR_KEY_UNKNOWN, "Authorization: Bearer"}};
+    static const enum err cases[] = {
+#define SUBJECT(name, general, subject, meaning) ERR_##name,
+#include "common/subjects.def"
+#undef SUBJECT
+    };
     enum err general = err_from_code(code);
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        if (err_general(cases[i].err) == general &&
-            (subject ? !strcmp(subject, err_subject(cases[i].err)) : strstr(detail, cases[i].old_text) != NULL))
-            return cases[i].err;
+    for (size_t i = 0; subject && i < sizeof cases / sizeof *cases; i++)
+        if (err_general(cases[i]) == general && !strcmp(subject, err_subject(cases[i])))
+            return cases[i];
     return general;
-}
-
-/* Released gateways give this error no subject. */
-const char *http_upgrade_advice(const char *detail)
-{
-    if (strstr(detail, "there is no environment 'in place'"))
-        return "; --in-place needs a fleet newer than version 0.4.0: upgrade it";
-    return strstr(detail, "run has no parameter 'collect'")
-               ? "; --collect needs a fleet of version 0.4.0 or later: upgrade it, or write the files into {out}"
-               : "";
 }
 
 /* "422 ragged-row: row 7312 of A ..." out of the problem. False: there is none, and the reason says so. */
@@ -538,9 +528,9 @@ static bool read_problem(struct exchange *x, const char *url)
         char head[sizeof t->code + 16];
 
         snprintf(t->code, sizeof t->code, "%s", code);
-        t->error = error_of(code, json_string_value(json_object_get(doc, "subject")), detail);
+        t->error = error_of(code, json_string_value(json_object_get(doc, "subject")));
         t->detail_at = (size_t)snprintf(head, sizeof head, "%d %s: ", t->status, t->code);
-        set_outcome(t, t->outcome, "%s%s%s", head, detail, http_upgrade_advice(detail));
+        set_outcome(t, t->outcome, "%s%s", head, detail);
     } else if (t->status == 414 || t->status == 431) {
         set_outcome(t, t->outcome,
                     "%s answered %d: the request is too long for the gateway (32 KiB), or for a proxy before it; " TEXTS_LIMIT,

@@ -106,12 +106,11 @@ static enum outcome print_failed(struct cli *cli, const json_t *group, struct bu
     int64_t      failed = count_of(json_object_get(group, "jobs"), "failed");
     json_t      *counts;
     enum outcome o = call_get(cli, &counts, "/jobs/counts?state=failed&group=%s", text_of(group, "id"));
-    json_t      *summary = json_object_get(counts, "summary"); /* a gateway of 0.3.0 has none */
 
     buf_text(line, " ");
     put_thousands(line, failed);
     buf_text(line, " failed");
-    print_causes(summary ? summary : json_object_get(counts, "causes"), failed, line, to);
+    print_causes(json_object_get(counts, "summary"), failed, line, to);
     json_decref(counts);
     return o;
 }

@@ -20,7 +20,7 @@ enum outcome group_show(struct cli *cli, const json_t *group);
 /* Prints a line with the peaks of memory, if the group has any. */
 void group_print_memory(const json_t *group, FILE *to);
 
-/* Prints until when the fleet keeps the results, in local time. Nothing with a gateway of 0.4.0. */
+/* Prints until when the fleet keeps the results, in local time. */
 void group_print_expiry(const json_t *group, FILE *to);
 
 /* True if no job is missing, all have completed, and no call has raised an exception. */

@@ -38,6 +38,7 @@ struct http {
     char   *ca_file;
     char   *authority;   /* of an invitation, whose urls are names of one gateway; NULL */
     bool    has_reached; /* a gateway has answered */
+    bool    may_be_too_old;
     char   *proxy; /* NULL: none */
     const char *key_source;
     bool        refuses_other_users;
@@ -260,6 +261,7 @@ static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
         h->patience->has_run_out &= x->t->status >= 500;
         probe_reset(&h->probe);
     }
+    h->may_be_too_old |= x->t->error == ERR_PARAM || x->t->error == ERR_NOT_FOUND;
     if (h->authority)
         verdict = judge_invitation(h, x, code, verdict);
     wait = verdict == VERDICT_AGAIN && !x->t->is_optional ? next_wait(h, x) : -1;
@@ -484,6 +486,8 @@ void http_free(struct http *h)
 }
 
 const char *http_url(const struct http *h) { return h->urls[h->current]; }
+
+bool http_may_be_too_old(const struct http *h) { return h->may_be_too_old; }
 
 const char *http_authorization(const struct http *h) { return h->bearer ? h->bearer : ""; }
 

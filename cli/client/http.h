@@ -109,9 +109,6 @@ struct transfer {
     struct exchange *exchange; /* while it runs */
 };
 
-/* Returns the remedy, after "; ", if the detail of an error is that of a gateway that is too old; else "". */
-const char *http_upgrade_advice(const char *detail);
-
 /* path and query by a format; values come escaped (query.h). */
 void transfer_init(struct transfer *t, const char *method, const char *path, ...) PRINTF_LIKE(3, 4);
 void transfer_free(struct transfer *t); /* not while it runs */
@@ -129,6 +126,9 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 
 /* Of the gateway that is asked first now. */
 const char *http_url(const struct http *h);
+
+/* Whether a gateway has refused a route or a parameter, as it does with one that it is too old to know. */
+bool http_may_be_too_old(const struct http *h);
 
 /* The header with the key, which is secret; "" without one. */
 const char *http_authorization(const struct http *h);

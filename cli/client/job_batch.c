@@ -72,8 +72,8 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
         return;
     }
     if (error && ++*refused <= COMPLAINTS_MAX)
-        complain("job %" PRId64 ": %" PRId64 " %s: %s%s", count_of(answer, "number"), count_of(error, "status"),
-                 text_of(error, "code"), text_of(error, "detail"), http_upgrade_advice(text_of(error, "detail")));
+        complain("job %" PRId64 ": %" PRId64 " %s: %s", count_of(answer, "number"), count_of(error, "status"),
+                 text_of(error, "code"), text_of(error, "detail"));
     if (error && b->worst < EXIT_REFUSED)
         b->worst = EXIT_REFUSED;
     b->accepted += !error;

@@ -7,7 +7,7 @@
 
 #include "cli/client/http.h"
 
-/* The job options. With their prefix, an older gateway refuses them instead of passing them to a command. */
+/* The job options. Their prefix tells them from a command's own parameters. */
 #define INPUT_OBJECT "job.input_object"
 #define OUTPUT_OBJECT "job.output_object"
 

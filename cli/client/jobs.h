@@ -76,7 +76,7 @@ void print_job_warning(const json_t *record);
 /* Prints "ID STATE", and of a failed job why. */
 void print_state(const json_t *record);
 
-/* The one-line cause in an `error` object; its detail if the gateway is too old to give one. */
+/* The one-line cause in an `error` object; its detail if it has none. */
 const char *error_cause(const json_t *error);
 
 /* Prints the program's last lines from an `error` object, unless they only repeat the cause. */

@@ -21,13 +21,7 @@ static enum outcome find_jobs(struct cli *cli, const char *digits, json_t *jobs)
 
         transfer_init(&t, "GET", "/jobs?short_id=%s&limit=2%s%s", digits, page ? "&after=" : "", text_of(page, "next"));
         json_decref(page);
-        page = NULL;
-        if (http_do(cli->http, &t) == EXIT_REFUSED && t.status == 400) { /* a gateway of 0.4.0 */
-            transfer_free(&t);
-            json_array_clear(jobs);
-        } else {
-            o = call_read(cli, &t, &page);
-        }
+        o = call_json(cli, &t, &page);
         json_array_extend(jobs, json_object_get(page, "jobs"));
     } while (json_array_size(jobs) < 2 && *text_of(page, "next"));
     json_decref(page);

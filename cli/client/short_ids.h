@@ -6,7 +6,7 @@
 #include "cli/client/jobs.h"
 
 /* If text is a short id, with or without the page's ellipsis, sets *id (owned) to the one job that the key may see and
- * that ends in it. *id is NULL if text is something else, if no job matches, or if the gateway is too old to search.
+ * that ends in it. *id is NULL if text is something else, or if no job matches.
  * Several jobs are an error. Reports its errors. */
 enum outcome short_id_expand(struct cli *cli, const char *text, char **id);
 

@@ -117,9 +117,6 @@ enum outcome addresses_check(const struct file_list *list, int room)
         count += list->files[i].part == PART_OBJECT;
     if (count <= room)
         return EXIT_OK;
-    if (!room)
-        return give_up(EXIT_REFUSED, "the gateway is too old for s3:// in --with; upgrade the fleet, or download the "
-                                     "objects and name the files");
     return give_up(EXIT_USAGE,
                    "--with has more than the %d objects that a job can take; name fewer, download them and name their "
                    "folder, or run a job for each with `millrace map`",

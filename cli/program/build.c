@@ -12,39 +12,26 @@
 
 #define SILENT_WAIT "?wait=1" /* a build that takes longer is announced */
 
-static void post(struct cli *cli, const struct package_list *list, const struct packages *packages, const char *abi,
-                 struct transfer *t)
-{
-    char key[JOB_ID_BYTES];
-
-    transfer_init(t, "POST", "/jobs/run?build=%s&reuse=1", list->format);
-    if (packages->environment)
-        query_put(&t->path, "env", packages->environment);
-    if (packages->pool)
-        query_put(&t->path, "pool", packages->pool);
-    if (*abi)
-        query_put(&t->path, "abi", abi);
-    query_text(&t->path);
-    t->content_type = "application/octet-stream";
-    t->body = list->text.data;
-    t->body_len = list->text.len;
-    job_id_new(key);
-    t->idempotency = key;
-    http_do(cli->http, t);
-    t->idempotency = NULL;
-}
-
 static enum outcome submit(struct cli *cli, const struct package_list *list, const struct packages *packages,
                            const char *abi, json_t **job)
 {
     struct transfer t;
+    char            key[JOB_ID_BYTES];
 
-    post(cli, list, packages, abi, &t);
-    if (strstr(t.reason, "no parameter 'abi'")) { /* a gateway before 0.4.0, beside the one that listed the variants */
-        transfer_free(&t);
-        post(cli, list, packages, "", &t);
-    }
-    return call_read(cli, &t, job);
+    transfer_init(&t, "POST", "/jobs/run?build=%s&reuse=1", list->format);
+    if (packages->environment)
+        query_put(&t.path, "env", packages->environment);
+    if (packages->pool)
+        query_put(&t.path, "pool", packages->pool);
+    if (*abi)
+        query_put(&t.path, "abi", abi);
+    query_text(&t.path);
+    t.content_type = "application/octet-stream";
+    t.body = list->text.data;
+    t.body_len = list->text.len;
+    job_id_new(key);
+    t.idempotency = key;
+    return call_json(cli, &t, job);
 }
 
 /* The builder repeats uv's error as the last line of its output, and that line becomes the cause. One copy is enough.

@@ -43,15 +43,12 @@ struct archive {
 
 /* ---- messages ---- */
 
-static void advise(const struct file_list *files, bool takes_data)
+static void advise(const struct file_list *files)
 {
     char *summary = file_list_describe(files);
 
-    complain(
-        "--with has %s. Name fewer paths, list files in .gitignore, or %s", summary,
-        takes_data
-            ? "name large files by their s3:// addresses"
-            : "upload one with `millrace blob put` and give --param blob=ID; gateways after 0.3.0 take large files");
+    complain("--with has %s. Name fewer paths, list files in .gitignore, or name large files by their s3:// addresses",
+             summary);
     free(summary);
 }
 
@@ -68,12 +65,9 @@ static void announce(struct sending *s)
 
 static enum outcome refuse(const struct file_list *files, struct split_limits limits)
 {
-    if (limits.data)
-        complain("the data does not fit into %d archives of %s (MILLRACE_UPLOAD_MAX) and %d files each",
-                 SPLIT_PARTS_MAX, amount_format((int64_t)limits.data, UNIT_BYTES).text, SPLIT_ENTRIES_MAX);
-    else
-        complain("the program is too large");
-    advise(files, limits.data);
+    complain("the data does not fit into %d archives of %s (MILLRACE_UPLOAD_MAX) and %d files each", SPLIT_PARTS_MAX,
+             amount_format((int64_t)limits.data, UNIT_BYTES).text, SPLIT_ENTRIES_MAX);
+    advise(files);
     return EXIT_REFUSED;
 }
 
@@ -174,7 +168,7 @@ enum outcome data_put_tar(struct cli *cli, struct transfer *t, const char *id, c
     if (fetch_shown(cli->http, t, "sent", &t->sent, t->body_len))
         complain("%s", t->reason);
     if (t->status == 413 || t->status == 507)
-        advise(&program->files, program->takes_data);
+        advise(&program->files);
     return t->outcome;
 }
 
@@ -240,14 +234,13 @@ enum outcome data_send(struct cli *cli, struct sent_program *program)
 
 /* ---- splitting ---- */
 
-/* A gateway of 0.3.0 takes no data and does not report its limit for programs, so the upload has to find it. */
 static enum outcome get_limits(struct cli *cli, struct split_limits *limits)
 {
     json_t      *fleet = NULL;
     enum outcome o = call_get(cli, &fleet, "/environments");
 
     limits->data = (uint64_t)count_of(fleet, "data_max");
-    limits->program = limits->data ? (uint64_t)count_of(fleet, "program_max") : UINT64_MAX;
+    limits->program = (uint64_t)count_of(fleet, "program_max");
     json_decref(fleet);
     return o;
 }
@@ -261,7 +254,6 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
 
     if (o)
         return o;
-    program->takes_data = limits.data != 0;
     parts = split_files(&program->files, limits);
     if (parts < 0)
         return refuse(&program->files, limits);
@@ -270,5 +262,5 @@ enum outcome data_split(struct cli *cli, struct sent_program *program)
     if (notice.len)
         lacks_add(&program->lacks, MENDED_IN_PLACE, "%s", notice.data);
     buf_free(&notice);
-    return addresses_check(&program->files, limits.data ? DATA_VALUES_MAX - parts : 0);
+    return addresses_check(&program->files, DATA_VALUES_MAX - parts);
 }

@@ -32,8 +32,7 @@ static void add_pair(struct job_spec *spec, const char *name, const char *value)
     spec->pairs[spec->count++] = xprintf("%s%s%s", name ? name : "", name ? "=" : "", value);
 }
 
-/* Uses the long names, which an older gateway refuses. A command may have its own parameter input or output, and only
- * the gateway knows that. */
+/* A command may have its own parameter input or output, and only the gateway knows that. */
 static void add_given(struct job_spec *spec, const char *pair)
 {
     const char *equals = strchr(pair, '=');

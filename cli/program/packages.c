@@ -111,8 +111,6 @@ static enum outcome get_environments(struct cli *cli, struct packages *packages,
 {
     enum outcome o = call_get(cli, document, "/environments");
 
-    if (!o && !json_object_get(*document, "packages"))
-        return give_up(EXIT_REFUSED, "the gateway is too old for --packages; upgrade the fleet");
     return !o && packages->needs && json_object_get(*document, "pool") ? ask_for_pool(cli, packages, document) : o;
 }
 

@@ -51,7 +51,6 @@ struct sent_program {
 
     struct file_list files;      /* what was sent */
     char           **data;       /* owned: the values of the parameter `data`, for strings_free; or NULL */
-    bool             takes_data; /* the gateway does */
     bool             had_data;   /* an earlier run had, so even a dry run needs the gateway's limits for equal ids */
 
     struct lacks lacks;     /* that were found so far */

@@ -4,9 +4,7 @@
 
 #include "cli/client/calls.h"
 #include "cli/interrupt.h"
-#include "cli/query.h"
 #include "common/clock.h"
-#include "common/str.h"
 
 #define POLL_MS 500
 #define OUTAGE_MS 3000   /* an answer this late may follow an outage, in which the workers' beats expired */
@@ -27,7 +25,6 @@ struct awaited {
     json_t *ids;            /* owned; a worker is removed when it is done */
     int64_t listed_ms;      /* when one of them was last listed */
     bool    until_exit;     /* otherwise until they take no more jobs */
-    bool    is_unconfirmed; /* a gateway was too old to confirm an exit */
 };
 
 /* Removes the workers whose beat shows that they are done. Returns whether another one is listed. */
@@ -51,45 +48,14 @@ static bool read_beats(struct awaited *a, const json_t *stats)
     return is_listed;
 }
 
-/* For a gateway of 0.4.0, which can only tell whether the worker has a job in progress. */
-static enum outcome search_jobs(struct cli *cli, const char *id, enum absence *out)
-{
-    json_t      *page = NULL;
-    enum outcome o;
-
-    *out = EXITED;
-    do {
-        struct transfer t;
-        const json_t   *job;
-        size_t          i;
-
-        transfer_init(&t, "GET", "/jobs?state=in-progress&limit=1000%s", page ? "&after=" : "");
-        query_escape(&t.path, text_of(page, "next"));
-        json_decref(page);
-        o = call_json(cli, &t, &page);
-        json_array_foreach(json_object_get(page, "jobs"), i, job)
-        {
-            if (starts_with(text_of(job, "worker"), id))
-                *out = SILENT;
-        }
-    } while (*out == EXITED && *text_of(page, "next"));
-    json_decref(page);
-    return o;
-}
-
-static enum outcome ask_absence(struct cli *cli, struct awaited *a, const char *id, enum absence *out)
+static enum outcome ask_absence(struct cli *cli, const char *id, enum absence *out)
 {
     struct transfer t;
     json_t         *state;
     enum outcome    o;
 
     transfer_init_object(&t, "GET", "workers", id, "/drain");
-    if (http_do(cli->http, &t) == EXIT_REFUSED && t.status == 404) {
-        transfer_free(&t);
-        a->is_unconfirmed = true;
-        return search_jobs(cli, id, out);
-    }
-    o = call_read(cli, &t, &state);
+    o = call_json(cli, &t, &state);
     if (json_is_true(json_object_get(state, "exited")))
         *out = EXITED;
     else
@@ -104,7 +70,7 @@ static enum outcome confirm_exits(struct cli *cli, struct awaited *a)
     while (json_array_size(a->ids)) {
         const char  *id = json_string_value(json_array_get(a->ids, 0));
         enum absence absence;
-        enum outcome o = ask_absence(cli, a, id ? id : "", &absence);
+        enum outcome o = ask_absence(cli, id ? id : "", &absence);
 
         if (o)
             return o;
@@ -162,10 +128,6 @@ static enum outcome follow(struct cli *cli, const json_t *drain)
     json_decref(awaited.ids);
     if (o)
         return o;
-    if (waits && awaited.is_unconfirmed)
-        complain("%s: its workers are no longer listed and show no job, but a gateway older than 0.5.0 cannot confirm "
-                 "an exit; check on the host",
-                 host);
     if (cli->is_json)
         print_json(drain);
     else

@@ -116,7 +116,7 @@ static enum outcome show_answer(struct reading *r, const json_t *answer)
     enum outcome  o = EXIT_OK;
 
     if (json_is_false(json_object_get(answer, "live")) && !r->has_warned) {
-        complain("the job's worker sends no output: it is an older release, or has MILLRACE_OUTPUT_MAX=0");
+        complain("the job's worker sends no output: it has MILLRACE_OUTPUT_MAX=0");
         r->has_warned = true;
     }
     json_array_foreach(json_object_get(answer, "pieces"), i, piece)

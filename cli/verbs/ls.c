@@ -13,7 +13,7 @@ enum { LIMIT_OPTION = FILTER_COUNT };
 
 static const struct option options[] = {FILTER_ROWS, [LIMIT_OPTION] = LISTING_LIMIT_ROW, {0}};
 
-/* An older gateway reports no cause. A job that completed may still have the error of an earlier attempt. */
+/* A job that completed may still have the error of an earlier attempt. */
 static void put_cause(const json_t *job, struct buf *out)
 {
     const json_t *error = json_object_get(job, "error"), *raised = json_object_get(job, "raised");
@@ -24,7 +24,7 @@ static void put_cause(const json_t *job, struct buf *out)
     if (calls)
         buf_printf(out, "%lld call%s raised %s", calls, calls == 1 ? "" : "s", text_of(raised, "cause"));
     else if (strcmp(text_of(job, "state"), "completed") != 0)
-        buf_text(out, text_of(error, *text_of(error, "cause") ? "cause" : "code"));
+        buf_text(out, text_of(error, "cause"));
 }
 
 static void put_kind(const json_t *job, struct buf *out)

@@ -199,25 +199,12 @@ static void on_event(void *ctx, const char *type, json_t *data)
         take_stats(top, json_incref(data));
 }
 
-/* What has become of the call. A gateway that is away may come back; one that refuses will not change its mind. One of
- * an older release lacks these events, and is asked for /stats at each tick. */
+/* What has become of the call. A gateway that is away may come back; one that refuses will not change its mind. */
 static enum outcome take_answer(struct top *top)
 {
-    struct transfer *call = &top->stream.call;
-    json_t          *fresh = NULL;
+    const struct transfer *call = &top->stream.call;
 
-    if (call->arrived && (call->status == 400 || call->status == 404)) {
-        transfer_free(call);
-        transfer_init(call, "GET", "/stats");
-        return EXIT_OK;
-    }
     memcpy(top->trouble, call->reason, sizeof top->trouble);
-    if (call->outcome == EXIT_OK)
-        fresh = json_loadb(call->answer.data, call->answer.len, 0, NULL);
-    if (fresh) {
-        take_workers(top, fresh);
-        take_stats(top, fresh);
-    }
     return call->outcome == EXIT_REFUSED ? EXIT_REFUSED : EXIT_OK;
 }
 

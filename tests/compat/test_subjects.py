@@ -1,21 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Clients find the subject of a refusal: in its member `subject`, or in the text of a gateway of 0.3.0."""
+"""Clients find the subject of a refusal in its member `subject`, and say if the fleet is older than they are."""
 
 import json
 import os
-import sys
 import uuid
 
 import pytest
 
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-
-import versions  # noqa: E402
-from callers import Caller, KeyFile  # noqa: E402
-from cli import REFUSED, Client  # noqa: E402
-from harness import BUILD  # noqa: E402
-from python_client import millrace  # noqa: E402
-from scripted_gateway import gateway, says  # noqa: E402, F401 (gateway is a fixture)
+from callers import Caller, KeyFile
+from cli import REFUSED, Client
+from python_client import millrace
+from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 
 MISSING = str(uuid.UUID(int=0))
 REFUSALS = {  # parameters of a job: status, code, subject
@@ -30,48 +25,47 @@ REFUSALS = {  # parameters of a job: status, code, subject
 }
 
 
-@pytest.fixture(scope="module", params=["now", pytest.param("3", marks=pytest.mark.part("packages"))])
-def fleet(request, standing_servers, make_standing_fleet, tmp_path_factory):
+@pytest.fixture(scope="module")
+def fleet(standing_servers, make_standing_fleet, tmp_path_factory):
     folder = tmp_path_factory.mktemp("settings")
     keys = KeyFile(folder / "keys")
     keys.write(keys.line("ann", "submit"), keys.line("small", "submit", "bytes=1M"))
     (folder / "environments.json").write_text(json.dumps({"sh": {"interpreter": "/bin/sh"}}))
     fleet = make_standing_fleet(standing_servers, MILLRACE_ENVIRONMENTS_FILE=folder / "environments.json")
-    fleet.build = next((versions.programs(one) for one in versions.versions() if one.name == request.param), BUILD)
     fleet.start_gateway(MILLRACE_API_KEY_FILE=keys.path, MILLRACE_PROGRAM_KEY_FILE=keys.path)
     return fleet
 
 
-def check(fleet, problem, status, code, subject):
+def check(problem, status, code, subject):
     refused = millrace.Refused.from_problem(problem["status"], problem)
     assert (refused.status, refused.code, refused.subject) == (status, code, subject), problem
-    assert problem.get("subject") == (subject if fleet.build == BUILD else None)
+    assert problem.get("subject") == subject
 
 
 @pytest.mark.parametrize("name", REFUSALS)
 def test_a_refused_job_alone_and_in_a_batch(fleet, name):
     parameters, *expected = REFUSALS[name]
     ann, job = Caller(fleet, "ann"), {"kind": "run", "params": {"arg": "true", **parameters}}
-    check(fleet, ann("POST", "/jobs/run", params=job["params"]).json(), *expected)
+    check(ann("POST", "/jobs/run", params=job["params"]).json(), *expected)
     line = ann("POST", "/jobs", data=json.dumps(job), headers={"Content-Type": "application/x-ndjson"}).json()
-    check(fleet, line["error"], *expected)
+    check(line["error"], *expected)
 
 
 def test_a_missing_group_is_no_missing_route(fleet):
     ann = Caller(fleet, "ann")
-    check(fleet, ann("GET", f"/groups/{MISSING}/results").json(), 404, "not-found", "group")
-    check(fleet, ann("GET", f"/groups/{MISSING}/no-such").json(), 404, "not-found", None)
+    check(ann("GET", f"/groups/{MISSING}/results").json(), 404, "not-found", "group")
+    check(ann("GET", f"/groups/{MISSING}/no-such").json(), 404, "not-found", None)
 
 
 def test_a_full_quota_of_bytes(fleet):
     small = Caller(fleet, "small")
     answers = [small("PUT", "/blobs", data=os.urandom(700_000)) for _ in range(2)]
-    check(fleet, answers[-1].json(), 429, "over-limit", "bytes")
+    check(answers[-1].json(), 429, "over-limit", "bytes")
 
 
 def test_an_unlisted_bucket(fleet):
     problem = Caller(fleet, "ann")("POST", "/jobs/hash?input=s3://data/a").json()
-    assert (problem["code"], problem.get("subject")) == ("not-allowed", "bucket" if fleet.build == BUILD else None)
+    assert (problem["code"], problem.get("subject")) == ("not-allowed", "bucket")
 
 
 def test_an_unknown_key(fleet):
@@ -87,3 +81,13 @@ def test_the_text_does_not_matter_beside_a_subject(gateway):  # noqa: F811
         client.job(MISSING)
     assert raised.value.subject == "after"
     assert "does not know the key" in Client(url, MILLRACE_API_KEY="one").run("status", MISSING, status=REFUSED).stderr
+
+
+@pytest.mark.parametrize("version, is_older", [("0.5.0", True), (millrace.__version__, False), ("0.100.0", False)])
+def test_a_refusal_names_the_version_of_an_older_fleet(gateway, version, is_older):  # noqa: F811
+    url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", version
+    gateway.answers = [says(400, {"code": "bad-parameter", "detail": "no such parameter"})] * 2
+    with pytest.raises(millrace.Refused) as raised, millrace.Client(url) as client:
+        client.job(MISSING)
+    for said in str(getattr(raised.value, "__notes__", "")), Client(url).run("ls", status=REFUSED).stderr:
+        assert (f"fleet has Millrace {version}" in said) == is_older

@@ -27,7 +27,7 @@ struct record {
     int64_t           run_us;
     char              worker[96];                           /* "" unless it ran */
     char              code[32], detail[FAULT_DETAIL_BYTES]; /* of a failure */
-    char              cause[512];                           /* "" from an older gateway */
+    char              cause[512];
     char              replaced_by[RECORD_ID_BYTES];
     uint64_t          written_bytes; /* of its output object */
     char              written_type[64];

@@ -32,7 +32,7 @@ struct state_group {
     char     id[GROUP_BYTES];        /* "": none yet */
     char     name[GROUP_NAME_BYTES]; /* "": an older client made it */
     char     retain[24];             /* seconds, as the user asked; "": the gateway's default */
-    int64_t  size; /* 0: an older client or gateway made it, and its jobs get no label, index or replaces */
+    int64_t  size; /* 0: an earlier release made it, and its jobs get no label, index or replaces */
     uint64_t at;   /* where the journal names it */
 };
 

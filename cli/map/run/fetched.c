@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* fetched.c - reports downloaded results to the gateway, so that the fleet may delete them when it needs space.
- * Gateways of 0.2.0 delete them at once; those of 0.1.0 lack the route. An unreported result expires with its
- * record. */
+ * An unreported result expires with its record. */
 #include <stdlib.h>
 
 #include "cli/interrupt.h"
@@ -31,14 +30,13 @@ static void on_reported(struct transfer *t)
     struct fetched *f = t->ctx;
     struct run     *run = f->run;
 
-    run->keeps_results |= t->status == 405 || t->status == 501;
     drop(f);
     report_next(run);
 }
 
 static void report_next(struct run *run)
 {
-    while (run->fetched && !run->keeps_results && run->reporting_count < IN_FLIGHT_MAX) {
+    while (run->fetched && run->reporting_count < IN_FLIGHT_MAX) {
         struct fetched *f = run->fetched;
 
         run->fetched = f->next;
@@ -55,11 +53,8 @@ static void report_next(struct run *run)
 
 void fetched_add(struct run *run, const char *id)
 {
-    struct fetched *f;
+    struct fetched *f = xcalloc(1, sizeof *f);
 
-    if (run->keeps_results)
-        return;
-    f = xcalloc(1, sizeof *f);
     f->run = run;
     snprintf(f->id, sizeof f->id, "%s", id);
     f->next = run->fetched;

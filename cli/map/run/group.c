@@ -48,7 +48,6 @@ static struct state_group choose_settings(const struct run_config *c)
     return group;
 }
 
-/* Older gateways refuse these settings in the query, but ignore them in the body. */
 static void put_body(const struct run_config *c, const struct state_group *group, struct buf *body)
 {
     struct buf description = {0};
@@ -70,8 +69,6 @@ static void enter(struct run *run, struct state_group *group, const json_t *answ
 
     snprintf(group->id, sizeof group->id, "%s", text_of(answer, "id"));
     group->size = count_of(answer, "size");
-    if (!group->size && *group->retain)
-        progress_say(c->progress, "--retain has no effect: the gateway is too old for it");
     if (*c->state->group.id)
         progress_say(c->progress, "the earlier group is closed or lost; the remaining files go into a new group, %s",
                      group->name);

@@ -25,9 +25,7 @@ static enum outcome get_page(struct http *http, const char *prefix, int limit, c
     buf_printf(&t.path, "%%2F");
     o = http_do(http, &t);
     *page = o ? NULL : json_loadb(t.answer.data, t.answer.len, 0, NULL);
-    if (t.status == 404)
-        complain("%s has no route for buckets; s3:// addresses need a newer gateway", http_url(http));
-    else if (o)
+    if (o)
         complain("%s (listing %s/)", t.reason, prefix);
     else if (!json_is_array(json_object_get(*page, "objects")))
         o = give_up(EXIT_AWAY, "%s answered %d with something that is no listing", http_url(http), t.status);

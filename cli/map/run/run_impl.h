@@ -44,7 +44,6 @@ struct slot {
     char            replaces[RECORD_ID_BYTES]; /* the failed job that the next submit replaces, or "" */
     bool            is_inherited;              /* its job is an earlier client's */
     bool            is_cancelled;              /* that job was told to stop */
-    bool            is_plain;                  /* its submit has none of the options that older gateways lack */
 };
 
 /* An end that came before the answer to its submit. */
@@ -83,7 +82,6 @@ struct run {
     struct remarks           remarks;
     size_t                   ended, failed; /* in this run */
     bool                     has_begun;     /* a job was accepted, or may have been */
-    bool                     is_plain;      /* a gateway has refused the options that older ones lack */
     int64_t                  swept_ms;      /* mono: when due_ms of all slots was last looked at */
 
     /* ---- map/run/follow.c */
@@ -106,7 +104,6 @@ struct run {
     /* ---- map/run/fetched.c */
     struct fetched *fetched, *reporting; /* owned: queued, and in flight */
     unsigned        reporting_count;
-    bool            keeps_results; /* an older gateway */
 
     /* ---- why it stops; RUN_ALL: it goes on */
     enum run_end  stop;

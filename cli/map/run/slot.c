@@ -273,7 +273,7 @@ static void refused_by_group(struct slot *slot)
 
     if (slot->stamp <= run->doubted_stamp) /* it went to the group before this one */
         return;
-    if (*slot->replaces && !slot->is_plain) { /* that job has expired, or is not in this group */
+    if (*slot->replaces && run->config->state->group.size) { /* that job has expired, or is not in this group */
         *slot->replaces = '\0';
     } else if (run->is_closed) {
         run->is_in_doubt = run->needs_group = true;
@@ -305,8 +305,6 @@ static void refused(struct slot *slot)
         fault_set(run->why, ERR_NOT_FOUND, "%.250s", t->reason);
     } else if (t->status == 409) {
         refused_by_group(slot);
-    } else if (!strcmp(t->code, "bad-parameter") && !slot->is_plain) { /* perhaps an older gateway of the same fleet */
-        run->is_plain = true;
     } else if (!strcmp(t->code, "bad-parameter")) {
         run_stop(run, RUN_REFUSED, true, "%s", t->reason);
     } else {
@@ -361,9 +359,9 @@ static void init_submit(struct slot *slot)
     transfer_init(t, "POST", "/jobs/");
     request = target_split_variables(c->state->requests[slot->request], c->variables, add_variable, t);
     target_put_file(request, c->state->group.id, name, &t->path);
-    if (!slot->is_plain)
+    if (c->state->group.size)
         target_put_identity(request, name, plan_at(c->plan, slot->index)->place, &t->path);
-    if (!slot->is_plain && *slot->replaces)
+    if (c->state->group.size && *slot->replaces)
         query_put(&t->path, "job.replaces", slot->replaces);
     query_text(&t->path);
     free(request);
@@ -384,7 +382,6 @@ static void submit(struct slot *slot)
     slot->stamp = ++run->stamps;
     run->submitting++;
     transfer_free(&slot->transfer);
-    slot->is_plain = run->is_plain || !st->group.size;
     init_submit(slot);
     slot->transfer.idempotency = slot->key;
     job_set_input(&slot->transfer, slot->path.data);

@@ -79,7 +79,7 @@ def _archive_name() -> str:
 
 
 def _version() -> str:
-    found = re.search(r'^__version__ = "(.+)"$', Path(PACKAGE, "__init__.py").read_text(encoding="utf-8"), re.MULTILINE)
+    found = re.search(r'^__version__ = "(.+)"$', Path(PACKAGE, "_version.py").read_text(encoding="utf-8"), re.MULTILINE)
     assert found, f"{PACKAGE}/__init__.py names no version"
     return found[1]
 

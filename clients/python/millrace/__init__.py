@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python client of Millrace. docs/guide/python.md is the manual, and README.md describes the modules."""
+from ._version import __version__ as __version__
 from .client import Client
 from .current import current_call
 from .errors import (DiffersFromLocal, GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, ResultInBucket,
@@ -16,7 +17,6 @@ from .rebuild import CurrentCall
 from .spawn_options import SpawnOptions
 from .spawned import SpawnedCall
 
-__version__ = "0.7.0"
 __all__ = ["CallResult", "Client", "CurrentCall", "DiffersFromLocal", "Executor", "GatewayAway", "Group", "Job",
            "JobCancelled", "JobFailed", "MapIncomplete", "MillraceError", "NamedMap", "Pool", "Refused",
            "ResultInBucket", "SpawnOptions", "SpawnedCall", "UnknownCall", "WrongPython", "current_call",

@@ -116,7 +116,7 @@ class Client:
         retain   how long its jobs are kept after the group has ended
         """
         seconds = None if retain is None else math.ceil(seconds_of(retain))
-        settings = plain({"description": description, "size": size, "retain": seconds})  # 0.2.0 ignores them in a body
+        settings = plain({"description": description, "size": size, "retain": seconds})
         headers = {"Idempotency-Key": idempotency_key or str(uuid.uuid4())}
         return Group(self, self.call("POST", "/groups", settings, headers=headers, name=name or None).json())
 

@@ -32,13 +32,6 @@ ADVICE = {  # by error code: appended to the gateway's detail
                    "another process needs a call's result, use spawn().",
     "foreign-host": "Use the IP address of the gateway, or list its name in MILLRACE_HOST_NAMES.",
 }
-OLD_TEXTS = (  # (code, subject, detail): gateways up to 0.3.0 give no subject, but their texts no longer change
-    ("not-found", "group", "there is no such group|you have no group"),
-    ("not-found", "after", "after names "),
-    ("over-limit", "bytes", "this key keeps "),
-    ("bad-parameter", "length", ".*( is too long: |: the texts of one job )"),
-    ("bad-parameter", "twice", r"the variable \w+ is set twice"),  # also 0.4.0
-)
 IPYTHON_WITH_NOTES = 8, 15
 TEXTS_LIMIT = "the texts of one job have at most 4096 bytes in all; send long ones in a file or as the input"
 # common/text.c masks the same characters.
@@ -72,9 +65,7 @@ class Refused(MillraceError):
     @classmethod
     def from_problem(cls, status: int, problem: Mapping[str, str]) -> Refused:
         """Builds the exception from an error response, or from the `error` of a line in a batch's response."""
-        code, detail = problem["code"], problem["detail"]
-        old = (subject for its_code, subject, text in OLD_TEXTS if its_code == code and re.match(text, detail))
-        return cls(status, code, detail, problem.get("subject") or next(old, None))
+        return cls(status, problem["code"], problem["detail"], problem.get("subject"))
 
     def __str__(self) -> str:
         text = printable(f"{self.status} {self.code}: {self.detail}")
@@ -95,7 +86,7 @@ class JobFailed(MillraceError):
 
     @classmethod
     def from_error(cls, job: str, error: Mapping[str, str]) -> JobFailed:
-        """Builds the exception from a job's `error` object. An older gateway gives no cause."""
+        """Builds the exception from a job's `error` object."""
         return cls(job, error.get("code", "unknown"), *(error.get(name, "") for name in ("detail", "cause", "output")))
 
     def __str__(self) -> str:

@@ -1,9 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The client, verb by verb, on a real fleet."""
 import contextlib
-import functools
 import hashlib
-import http.server
 import json
 import os
 import re
@@ -13,7 +11,6 @@ import signal
 import socket
 import subprocess
 import termios
-import threading
 import time
 
 import numpy
@@ -282,19 +279,6 @@ def test_top_ends_when_its_terminal_is_gone(client):
     os.close(terminal.slave)
     os.close(terminal.master)
     terminal.process.wait(20)
-
-
-def test_top_shows_a_gateway_that_has_no_events(client, tmp_path):
-    """As one of 0.1: it has /stats, and 404 for the rest."""
-    (tmp_path / "stats").write_text('{"jobs":{"accepted":4711},"workers":[{"host":"old-mill"}]}')
-    files = functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)
-    with http.server.HTTPServer(("127.0.0.1", 0), files) as old:
-        threading.Thread(target=old.serve_forever, daemon=True).start()
-        terminal = Terminal(client, "top", "--url", f"http://127.0.0.1:{old.server_port}", "--every", "0.1")
-        terminal.expect("old-mill")
-        os.write(terminal.master, b"q")
-        assert terminal.ended() == 0 and "4711" in terminal.seen
-        old.shutdown()
 
 
 def test_top_says_that_the_gateway_is_away_and_goes_on(client):

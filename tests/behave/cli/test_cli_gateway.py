@@ -319,9 +319,8 @@ def test_an_audit_with_exceptions_is_exit_status_1(gateway, client):
 
 
 @pytest.mark.parametrize("last, status, said", [
-    (problem(400, "bad-parameter", "a gateway of 0.4.0"), REFUSED, "no such group"),
     (problem(503, "store-down", Retry_After="3600"), AWAY, "store-down"),
-    (says(200, {"jobs": [{"id": "f" + ID[1:]}], "next": None}), REFUSED, "several jobs")], ids=["old", "down", "twin"])
+    (says(200, {"jobs": [{"id": "f" + ID[1:]}], "next": None}), REFUSED, "several jobs")], ids=["down", "twin"])
 def test_a_short_id_cancels_nothing_unless_the_whole_search_finds_one_job(gateway, client, last, status, said):
     gateway.answers = [problem(404, "not-found", "no such group"), says(200, {"jobs": [{"id": ID}], "next": "1-a"}), last]
     assert said in client.run("cancel", ID[-8:], status=status).stderr

@@ -15,7 +15,7 @@ from cli import environment
 from harness import eventually
 from python_client import PACKAGE, millrace
 from millrace._program.environment import Environment
-from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
+from scripted_gateway import FLEET_LIMITS, gateway, says  # noqa: F401 (gateway is a fixture)
 
 PYTHON = "/usr/bin/python3"
 KEY = "one"
@@ -386,7 +386,8 @@ def test_executor_needs_a_key(start):
 
 def environments(*rows):
     return says(200, {"environments": [
-        {"name": name, "interpreter": path, "versions": versions} for name, path, versions in rows]})
+        {"name": name, "interpreter": path, "versions": versions, "allowed": True} for name, path, versions in rows],
+        **FLEET_LIMITS})
 
 
 HERE = "{}.{}.1".format(*sys.version_info[:2])
@@ -427,8 +428,8 @@ def test_choice_of_environment_waits_for_the_workers_version_report(gateway):  #
 @pytest.mark.not_core
 @pytest.mark.parametrize("env", [None, "py"])
 def test_another_python_is_no_error_while_the_environment_settles(gateway, env):  # noqa: F811
-    entry = {"name": "py", "interpreter": PYTHON, "settling": True}
-    gateway.answers = [says(200, {"environments": [{**entry, "versions": {"python": one}}]})
+    entry = {"name": "py", "interpreter": PYTHON, "settling": True, "allowed": True}
+    gateway.answers = [says(200, {"environments": [{**entry, "versions": {"python": one}}], **FLEET_LIMITS})
                        for one in ("3.99.2", HERE)]
     with millrace.Client(f"http://127.0.0.1:{gateway.server_address[1]}") as client:
         assert Environment(client, env).name == "py"

@@ -19,7 +19,6 @@ from lacking import LANDLOCK, lacking
 from python_client import PACKAGE, millrace
 from millrace._executor.packing import input_head
 from millrace._http.gateways import Gateways
-from scripted_gateway import gateway, says  # noqa: F401 (gateway is a fixture)
 from wheels import install, install_editable, make_venv, make_wheel, make_wheel_of, site_packages
 
 PYTHON = "/usr/bin/python3"
@@ -299,13 +298,6 @@ def test_the_note_about_numpy_follows_the_packages_and_not_the_environment(venv,
         assert call(executor, "__import__('numpy').__version__") == "99.0"
         error = executor.submit(eval, "__import__('numpy').float").exception()
     assert f"numpy {numpy.__version__} and {venv} has 99.0," in error.__notes__[0]
-
-
-@pytest.mark.parametrize("option", [{"packages": "local"}, {"packages": ["greet"]}, {"variables": {"A": "b"}}])
-def test_an_old_gateway_is_named_as_the_cause(gateway, option):  # noqa: F811
-    gateway.answers = [says(200, {"environments": [{"name": "py", "interpreter": "/bin/python3", "versions": {}}]})]
-    with pytest.raises(millrace.MillraceError, match=f"too old for {[*option][0]}=: upgrade the fleet"):
-        millrace.Executor(f"http://127.0.0.1:{gateway.server_address[1]}", **option).__enter__()
 
 
 # ---- variables --------------------------------------------------------------------------------

@@ -348,8 +348,6 @@ def test_functions_run_on_the_workers_with_their_python(fleet, capfd):
     eventually(lambda: any(worker.events("job-passed-on") for worker in others))
     assert not fleet.events("job-failed")
     assert "this worker has" not in "".join(capfd.readouterr())
-    for_older = fleet.call("GET", "/environments", headers={"User-Agent": "millrace-python"}).json()["environments"]
-    assert [bool(one["versions"]) for one in for_older if one["name"] == "py"] == [False, True, True, False]
 
     def last_report():
         return json.loads(fleet.servers.store().hget("environments", "py"))

@@ -17,6 +17,7 @@ from harness import eventually
 
 PROBLEM = "application/problem+json"
 ID = "00000000-0000-7000-8000-000000000000"  # any other word would be the name of a group
+FLEET_LIMITS = {"program_max": 1 << 26, "data_max": 1 << 30}  # of GET /environments
 Call = collections.namedtuple("Call", "command path headers client")
 
 
@@ -28,8 +29,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.server.probes.append(self.headers)
             self.server.readyz(self)
             return
+        if self.path == "/healthz":  # a client asks after a refusal
+            self.send(200, json.dumps({"version": self.server.version}))
+            return
         if self.server.record and self.path == "/environments":  # the command asks before it submits a program
-            self.send(200, "{}")
+            self.send(200, json.dumps(FLEET_LIMITS))
             return
         if self.server.record and self.path == f"/jobs/{ID}":
             self.send(200, json.dumps(self.server.record))
@@ -81,7 +85,7 @@ class Server(http.server.ThreadingHTTPServer):
 @pytest.fixture
 def gateway():
     server = Server(("127.0.0.1", 0), Handler)
-    server.calls, server.answers, server.record = [], [], None
+    server.calls, server.answers, server.record, server.version = [], [], None, "99.0.0"
     server.probes, server.readyz = [], says(200, {"ready": True})
     server.released = threading.Event()
     threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()

@@ -450,7 +450,6 @@ def test_a_wrong_environment_or_gateway_is_refused(packer, venv):
     assert "no environment 'other', only python3" in packer.refusal(venv, "other")
     assert "'sh' has /bin/sh" in packer.refusal(venv, "sh", environments=shell)
     assert "no environment with Python" in packer.refusal(venv, environments=shell)
-    assert b"upgrade the fleet" in packer.run("inspect", venv, document={"environments": [listed()]}).stderr
     assert b"check the URL" in packer.run("inspect", venv, document="<html>").stderr
 
 

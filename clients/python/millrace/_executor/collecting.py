@@ -100,8 +100,8 @@ def _stamp(path: Path) -> object:
 
 def _notices(result: Result) -> dict[tuple[str, str], str]:
     names = {kind: result.head["collected"].get(kind, []) for kind in NOTICES}
-    for_older_readers = {*names["hidden"], *(file.name for file in result.files)}
-    names["left_out"] = [name for name in names["left_out"] if name not in for_older_readers]
+    listed = {*names["hidden"], *(file.name for file in result.files)}  # results of 0.6.0 repeat some in left_out
+    names["left_out"] = [name for name in names["left_out"] if name not in listed]
     return {("", kind): text.format(", ".join(names[kind])) for kind, text in NOTICES.items() if names[kind]}
 
 
@@ -195,7 +195,7 @@ class Collector:
                 self._client.receive(f"/jobs/{end.job}/result", Download(file))
             file.seek(0)
             head = {"collected": {}} | json.loads(file.readline())
-            rows = head["collected"].get("more_files", []) + head["collected"].get("files", [])
+            rows = head["collected"].get("more_files", []) + head["collected"].get("files", [])  # 0.6.0 has both
             files = [Written(*row[:len(Written._fields)]) for row in rows]
             data = bytearray(file.seek(0, os.SEEK_END) - sum(one.size for one in files))
             file.seek(0)

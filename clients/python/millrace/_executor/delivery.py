@@ -37,7 +37,6 @@ from .results import Results, show_output
 
 JOB_BYTES = 32 * 1024 ** 2  # limit for the calls of a job, and for their results; a single call may exceed it
 LINE_BYTES = 128 * 1024  # a larger input is uploaded as a blob
-OLD_REFUSALS = "run has no parameter 'process'", "run has no parameter 'result'"  # only from a gateway of 0.2.0
 
 Line = dict[str, Any]
 Submitted = Iterator[tuple[Batch, BaseException | None]]
@@ -99,7 +98,7 @@ class Delivery:
         self._repeats, self._packing_lock = Repeats(), threading.Lock()
         client.when_full(self._make_room)
         self._process = None if options.is_fresh else uuid.uuid4().hex  # jobs with this token may share a process
-        self._is_old_fleet = self._is_cancelled = self._was_quota_full = False
+        self._is_cancelled = self._was_quota_full = False
         self._new_group()
 
     def end_calls(self, feeder: object) -> None:
@@ -248,8 +247,6 @@ class Delivery:
         if refused.code == "no-blob":  # the fleet deletes unused blobs after a day
             self._arrays.forget()
             self.environment.forget()
-        elif refused.detail in OLD_REFUSALS:
-            self._is_old_fleet = True
         elif refused.subject == "group" and not self._is_cancelled:
             with suppress(MillraceError):
                 self._new_group()
@@ -271,7 +268,7 @@ class Delivery:
         body = packer.pack([task.snapshot for task in batch.tasks], limits, runs=runs,
                            discards=self.options.discards_files)
         batch.load = max(body.length / JOB_BYTES, (len(packer.blobs) + len(packer.results)) / max(packer.files_max, 1))
-        parameters["process"] = None if self._is_old_fleet else self._process
+        parameters["process"] = self._process
         if not self._process:
             parameters["collect"] = 0  # calls return their files themselves, so nobody would read the blob
         if self.collector and parameters["process"]:
@@ -295,7 +292,7 @@ class Delivery:
 
     def value_of(self, future: Future[Any], has_room: bool) -> Pickled | list[Span]:
         """Returns the value of a finished future: its place in the result of a job if the worker can read it there."""
-        if future.remote and future.remote.result.owner is self._results and has_room and not self._is_old_fleet:
+        if future.remote and future.remote.result.owner is self._results and has_room:
             return future.remote.spans
         future.pickled = future.pickled or self.snapshots.take_result(future.result(), future.definitions)
         return future.pickled

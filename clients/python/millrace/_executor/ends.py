@@ -18,7 +18,6 @@ from ..errors import Refused
 from ..group import Group
 
 INLINE_BYTES = 64 * 1024  # a larger result is not in the stream, where it would delay the others
-POLL_SECONDS = 2  # of a long poll at an old gateway, which stop() cannot interrupt
 PAUSE_SECONDS = 0.2  # before the stream is opened again
 
 
@@ -67,7 +66,6 @@ class Ends:
     def __init__(self, client: Client, cursor: Cursor, on_end: Callable[[End], None]) -> None:
         self.cursor = cursor
         self._client, self._on_end = client, on_end
-        self._can_stream = True
         self._socket: socket.socket | None = None
         self.stopped = threading.Event()
 
@@ -75,16 +73,10 @@ class Ends:
         """Returns after stop(). Raises if no gateway answers, or if the key is refused."""
         while not self.stopped.is_set():
             try:
-                if self._can_stream:
-                    query = f"follow=1&inline={INLINE_BYTES}&from={self.cursor.position}"
-                    self._client.receive(f"/groups/{self.cursor.group.id}/results?{query}", self)
-                elif self._poll():
-                    continue
+                query = f"follow=1&inline={INLINE_BYTES}&from={self.cursor.position}"
+                self._client.receive(f"/groups/{self.cursor.group.id}/results?{query}", self)
             except Refused as refused:
-                if self._can_stream and refused.status in (400, 404) and refused.subject != "group":  # 0.2.0
-                    self._can_stream = False
-                    continue
-                if refused.status != 404:  # Redis has lost the group; a worker recreates it with its next job
+                if refused.subject != "group":  # Redis has lost the group; a worker recreates it with its next job
                     raise
             self.stopped.wait(PAUSE_SECONDS)
         self._client.close()  # the stream's connection has returned to the pool
@@ -108,11 +100,3 @@ class Ends:
     def _take_line(self, line: dict[str, Any]) -> None:
         self._on_end(end_of_line(line))
         self.cursor.position = line.get("position", self.cursor.position)
-
-    def _poll(self) -> bool:
-        """Returns False if the gateway did not wait."""
-        page = self.cursor.group.ends(self.cursor.position, POLL_SECONDS)
-        for record in page["ends"]:
-            self._on_end(end_of_record(record))
-        self.cursor.position = page["next"]
-        return bool(page["ends"]) or page["state"] != "ended"

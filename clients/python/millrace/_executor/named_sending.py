@@ -111,8 +111,6 @@ class Sender:
                 for index in range(1, layout.jobs() + 1)]
         group = self.client.group(name, description=layout.describe(function), size=len(jobs) or None, retain=retain)
         try:
-            if not group.record.get("description"):
-                raise MillraceError("named maps need gateways of version 0.3.0 or later; upgrade the fleet")
             self.submit(self.delivery, group, jobs)
         except BaseException as error:
             if not isinstance(error, GatewayAway):

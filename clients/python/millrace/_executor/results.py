@@ -64,7 +64,6 @@ class Results:
         self._unneeded: deque[str] = deque()  # job ids
         self._has_large = False  # among them
         self._remote: weakref.WeakSet[RemoteResult] = weakref.WeakSet()
-        self._can_delete_many = True
         atexit.register(self._delete_all, os.getpid())  # now, so that it runs after the shutdown at exit
 
     def read(self, end: End, calls: Sequence[Snapshot], is_wanted: bool) -> Report:
@@ -114,12 +113,9 @@ class Results:
         return jobs
 
     def _delete(self, jobs: list[str]) -> None:
-        if self._can_delete_many:
-            try:
-                self._client.call("DELETE", f"/groups/{self.group}/results", ids=",".join(jobs), is_repeatable=True)
-                return
-            except Refused as refused:
-                self._can_delete_many = refused.subject == "group"  # else a 0.2.0 gateway
+        with suppress(Refused):  # Redis may have lost the group
+            self._client.call("DELETE", f"/groups/{self.group}/results", ids=",".join(jobs), is_repeatable=True)
+            return
         for job in jobs:
             with suppress(Refused):
                 self._client.call("DELETE", f"/jobs/{job}/result", is_repeatable=True)

@@ -1,22 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Asks /readyz why a request is silent.
+"""Asks /readyz why a request is silent, and /healthz why it may have been refused.
 
 A healthy long poll is as silent as a request that the gateway holds while Redis is away, or as a gateway that hangs.
 Only a second request can tell them apart.
 """
 from __future__ import annotations
 
+import functools
+import json
 import math
+import re
 import time
+from contextlib import suppress
 
+from .._version import __version__
 from .connections import Connections, Lost, Request, read
 from .silence import TICK_SECONDS
 
 SILENT_SECONDS = 2  # before each probe
 ANSWER_SECONDS = 2.5  # for its answer; the sum stays below 5 s
 NO_ANSWER, NO_REDIS = "does not answer", "cannot reach its Redis"
-USER_AGENT = {"User-Agent": "millrace-python/2"}  # gateways take the bare name for a release before 0.4.0
-REQUEST = Request("GET", "/readyz", USER_AGENT)
+USER_AGENT = {"User-Agent": f"millrace-python/{__version__}"}
 
 
 class Probe:
@@ -35,13 +39,28 @@ class Probe:
             self._next = time.monotonic() + SILENT_SECONDS - TICK_SECONDS / 2
         return self._finding
 
+    @functools.cached_property
+    def older_version(self) -> str | None:
+        """The gateway's version, if it is older than this package."""
+        with suppress(Lost, ValueError, LookupError, TypeError):
+            version: str = json.loads(self._get("/healthz"))["version"]
+            return version if _numbers(version) < _numbers(__version__) else None
+        return None
+
     def _ask(self) -> str | None:
         """Other errors are ignored: a stopping gateway still answers its requests, and a proxy may hide /readyz."""
         try:
-            with self._gateway.answer_to(REQUEST, _limit_silence, _limit_silence) as response:
-                return NO_REDIS if b'"store-down"' in read(response) else None  # a warning, or an error's code
+            return NO_REDIS if b'"store-down"' in self._get("/readyz") else None  # a warning, or an error's code
         except Lost as lost:
             return NO_ANSWER if isinstance(lost.__cause__, TimeoutError) else None
+
+    def _get(self, path: str) -> bytes:
+        with self._gateway.answer_to(Request("GET", path, USER_AGENT), _limit_silence, _limit_silence) as response:
+            return read(response)
+
+
+def _numbers(version: str) -> list[int]:
+    return [int(digits) for digits in re.findall(r"[0-9]+", version)]
 
 
 def _limit_silence(seconds: float) -> None:

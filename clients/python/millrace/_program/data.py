@@ -44,7 +44,7 @@ class Data:
 
     def explain(self, refused: Refused) -> None:
         if refused.status in SIZE_REFUSALS and self.files:
-            add_note(refused, split.advice(self.files, self.limits))
+            add_note(refused, split.advice(self.files))
 
 
 class DataSender:
@@ -52,8 +52,7 @@ class DataSender:
 
     def __init__(self, client: Client, document: Mapping[str, Any], has_progress: bool) -> None:
         self._client, self._has_progress = client, has_progress
-        is_new = "data_max" in document
-        self.limits = split.Limits(document["program_max"], document["data_max"]) if is_new else split.Limits()
+        self.limits = split.Limits(document["program_max"], document["data_max"])
         self._stored: set[str] = set()
         self._lock = threading.Lock()
 
@@ -61,9 +60,6 @@ class DataSender:
         """Returns the objects, and those below the prefixes, by their names. Raises ValueError or MillraceError."""
         found: dict[str, str] = {}
         for address in addresses:
-            if not self.limits.data:
-                raise MillraceError(f"this gateway is too old for {address} in files=: upgrade the fleet, or download "
-                                    "the objects and name the files")
             above = address.removesuffix("/").rpartition("/")[0] + "/"
             for one in self._objects_of(address):
                 if found.setdefault(name := one.removeprefix(above), one) != one:

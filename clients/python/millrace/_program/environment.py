@@ -48,7 +48,7 @@ class Environment:
                  variables: Variables | None = None, has_progress: bool = False,
                  needs: Mapping[str, Any] | None = None) -> None:
         """name None chooses the best match for this process. Raises WrongPython if none has this Python version, and
-        MillraceError if the fleet cannot take the packages or the variables. Sends nothing.
+        MillraceError if the fleet cannot take the packages. Sends nothing.
 
         needs: the parameters that decide the pool of the jobs. Only its workers count.
         """
@@ -56,10 +56,7 @@ class Environment:
         self._variables = variables or Variables({})
         document = _await_reports(client, name, needs or {})
         self.pool: str | None = document.get("pool")  # None: the fleet has no pools
-        listed, self._takes_packages = document["environments"], "packages" in document
-        if not self._takes_packages and (packages or self._variables.parameter()):
-            raise MillraceError(f"this gateway is too old for {'packages' if packages else 'variables'}=: upgrade the "
-                                "fleet")
+        listed = document["environments"]
         self._packages = _packages_for(client, packages, document, name, has_progress) if packages else None
         self.name = self._packages.env if self._packages else ranked(listed, name, pool=self.pool)[0]
         self.editable = self._packages.editable if self._packages else set()
@@ -194,11 +191,10 @@ class Environment:
             return (f"The call ran with the packages of {self._packages.origin}, which hide those of the workers, and "
                     f"the module was neither among them nor sent. {self._packages.remedy}. {own}")
         others = f" (the fleet also has {', '.join(self._others)})" if self._others else ""
-        bring = ('Bring your packages with Executor(packages="local") from a virtual environment, or with '
-                 'Executor(packages=["NAME", ...]). Or have' if self._takes_packages else "Have")
         return (f"The call ran in the environment {self.name!r}, and the module was neither there nor sent. {own} "
-                f"{bring} a package installed for that environment's interpreter on the workers, or choose another "
-                f"environment with env={others}.")
+                'Bring your packages with Executor(packages="local") from a virtual environment, or with '
+                'Executor(packages=["NAME", ...]). Or have a package installed for that environment\'s interpreter on '
+                f"the workers, or choose another environment with env={others}.")
 
     def _send_program(self, archive: Archive, version: Version) -> str:
         """Uploads the program unless the fleet has it, and returns its id."""
@@ -242,7 +238,7 @@ def _for_pool(client: Client, usual: dict[str, Any], needs: Mapping[str, Any]) -
     except Refused as refused:
         if refused.code != "bad-parameter":
             raise
-        return usual  # from a gateway before 0.4.0; else the refusal of a job reports it
+        return usual  # the refusal of a job reports it
     return document if document.get("pool") == usual["pool"] else document | {"build_pool": document.get("pool")}
 
 
@@ -305,9 +301,9 @@ def ranked(environments: list[Listed], name: str | None, *, has_packages: bool =
 
 
 def _usable(environments: list[Listed]) -> list[Listed]:
-    """The environments that the key may use; gateways before 0.3.0 omit "allowed". If there are none, returns all, so
-    that the gateway's refusal of the job gives the reason."""
-    return [one for one in environments if one.get("allowed", True)] or environments
+    """The environments that the key may use. If there are none, returns all, so that the gateway's refusal of the job
+    gives the reason."""
+    return [one for one in environments if one["allowed"]] or environments
 
 
 def _is_best_pending(environments: list[Listed]) -> bool:

@@ -132,7 +132,7 @@ class Selection:
     def aliases(self) -> dict[str, str]:
         """Maps short names to the entries that they are hard links to.
 
-        Version 0.2.0 sent data/a.csv as a.csv only, and functions rely on that. An ambiguous short name gets no link.
+        The manual promises that data/a.csv is also a.csv. An ambiguous short name gets no link.
         """
         short = {name: posixpath.basename(name.rstrip("/")) for name in self._named if "/" in name.rstrip("/")}
         uses = Counter([*short.values(), *{name.partition("/")[0] for name in (*self.entries, *self._objects)}])

@@ -140,20 +140,11 @@ class Built(Packages):
         super().__init__(client, env, requirements.origin, f"Add its package to {requirements.origin}")
         self._requirements, self._abi, self._pool = requirements, abi, pool
 
-    def _submit(self, abi: str | None) -> Job:
-        _, form, text = self._requirements
-        answer = self._client.call("POST", "/jobs/run", text.encode(), is_repeatable=True, build=form, env=self.env,
-                                   abi=abi, pool=self._pool, reuse=True)
-        return Job(self._client, answer.json())
-
     def _send(self) -> str:
-        origin = self._requirements.origin
-        try:
-            job = self._submit(self._abi)
-        except Refused as refused:
-            if "no parameter 'abi'" not in refused.detail:
-                raise
-            job = self._submit(None)  # a gateway before 0.4.0, beside the one that listed the variants
+        origin, (_, form, text) = self._requirements.origin, self._requirements
+        answer = self._client.call("POST", "/jobs/run", text.encode(), is_repeatable=True, build=form, env=self.env,
+                                   abi=self._abi, pool=self._pool, reuse=True)
+        job = Job(self._client, answer.json())
         try:
             job.wait(NOTICE_SECONDS)
         except TimeoutError:

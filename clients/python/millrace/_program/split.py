@@ -27,7 +27,7 @@ LARGEST_SHOWN = 3
 
 
 class Limits(NamedTuple):
-    """The largest tars that the gateway takes. One of 0.3.0 takes no data, and does not report its other limit."""
+    """The largest tars that the gateway takes."""
 
     program: float = math.inf
     data: int = 0
@@ -80,9 +80,8 @@ def split(files: Sequence[File], limits: Limits, room: float) -> list[list[File]
         parts = _fill_parts(sets, separate, limits.data)
         if len(parts) <= PARTS_MAX and all(_weight(part) + END_BYTES <= limits.data for part in parts):
             return [sorted(part, key=_order) for part in parts]
-    cause = (f"the data does not fit into {PARTS_MAX} archives of {_size(limits.data)} (MILLRACE_UPLOAD_MAX) and "
-             f"{ENTRIES_MAX} files each" if limits.data else "the program is too large")
-    raise ValueError(f"{cause}. {advice(files, limits)}")
+    raise ValueError(f"the data does not fit into {PARTS_MAX} archives of {_size(limits.data)} (MILLRACE_UPLOAD_MAX) "
+                     f"and {ENTRIES_MAX} files each. {advice(files)}")
 
 
 def describe(files: Sequence[File]) -> str:
@@ -91,11 +90,10 @@ def describe(files: Sequence[File]) -> str:
             f"largest: {', '.join(f'{file.name} ({_size(file.stamp.size)})' for file in largest)}")
 
 
-def advice(files: Sequence[File], limits: Limits) -> str:
+def advice(files: Sequence[File]) -> str:
     """For files that the fleet refuses because of their size."""
-    other = ("name large files by their s3:// addresses" if limits.data else
-             "pass the data as an argument with Executor.put(); gateways after 0.3.0 take large files")
-    return f"There are {describe(files)}. Name fewer paths in files=, list files in .gitignore, or {other}."
+    return (f"There are {describe(files)}. Name fewer paths in files=, list files in .gitignore, or name large files "
+            "by their s3:// addresses.")
 
 
 def _take_round(left: dict[File, tuple[object, ...]], least: int) -> list[list[File]]:

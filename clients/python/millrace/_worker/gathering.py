@@ -35,15 +35,14 @@ class Copy(NamedTuple):
 class Gathered(NamedTuple):
     """The files of one job. The listing has these members:
 
-    files       a Written for each file and folder
-    more_files  the same for links and the hidden files of Zarr, which a reader of 0.4.0 would misread or refuse
+    files       a Written for each file, folder and link
     hidden      examples of other hidden files and folders that were written
     removed     examples of files that were sent or collected, and are gone
-    left_out    examples of special or unreadable files; for a reader of 0.4.0, also of more_files and hidden
+    left_out    examples of special or unreadable files
     """
 
     listing: dict[str, Any]
-    blocks: Iterator[bytes]  # the contents of more_files, then of files
+    blocks: Iterator[bytes]  # the contents of the files
     size: int
 
 
@@ -103,13 +102,9 @@ class Gatherer:
     def end_job(self, calls: int) -> Gathered:
         """calls: how many have an outcome. A later one will run again."""
         copies = [copy for copy in self._copies.values() if copy.file.call < calls]
-        more = [copy for copy in copies if _is_for_more_files(copy.file)]
-        plain = [copy for copy in copies if not _is_for_more_files(copy.file)]
-        hidden = sorted(self._hidden)[:EXAMPLES_MAX]
-        listing = {"files": [copy.file for copy in plain], "more_files": [copy.file for copy in more], "hidden": hidden,
-                   "removed": self._removed[:EXAMPLES_MAX],
-                   "left_out": self._left_out[:EXAMPLES_MAX] + [copy.file.name for copy in more[:1]] + hidden[:1]}
-        gathered = Gathered(listing, _contents(self._spool, more + plain), sum(copy.file.size for copy in copies))
+        listing = {"files": [copy.file for copy in copies], "hidden": sorted(self._hidden)[:EXAMPLES_MAX],
+                   "removed": self._removed[:EXAMPLES_MAX], "left_out": self._left_out[:EXAMPLES_MAX]}
+        gathered = Gathered(listing, _contents(self._spool, copies), sum(copy.file.size for copy in copies))
         self._begin_job()
         return gathered
 
@@ -162,10 +157,6 @@ class Gatherer:
         self._spool.flush()  # else the child of a later fork could write the buffer again
         spans.append((offset, self.size() - offset))
         self._latest[new.name], self._copies[new.name, new.version] = new, Copy(new, spans)
-
-
-def _is_for_more_files(file: Written) -> bool:
-    return bool(file.target or hidden_part(file.name, is_file=False))
 
 
 def link_digest(target: str) -> str:

@@ -54,7 +54,7 @@ def one_line(text: str, bytes_max: int) -> str:
 
 
 def report(progress: int | None, causes: Sequence[str]) -> None:
-    """causes: one for each call that raised. An older worker ignores the line."""
+    """causes: one for each call that raised."""
     if causes and progress is not None:
         cause = next((one for one in reversed(causes) if one.partition(":")[0] == MEMORY_CAUSE), causes[0])
         with suppress(OSError):  # the first line end completes what a call may have written

@@ -30,11 +30,9 @@ def parse(body: bytes) -> Json:
     """Returns the body of GET /environments, if this machine can send packages to that fleet."""
     try:
         document: Json = json.loads(body)
-        document["environments"]
+        document["environments"], document["packages"]
     except (ValueError, LookupError, TypeError):
         raise Refusal("the answer to GET /environments is not that of a gateway: check the URL") from None
-    if "packages" not in document:
-        raise Refusal("this gateway is too old to accept packages: upgrade the fleet")
     if sys.platform != "linux":
         raise Refusal(f"these packages are installed for {sys.platform}, and the fleet runs Linux; {BUILD_INSTEAD}")
     return document

@@ -126,12 +126,6 @@ def test_a_wrong_command_line_submits_nothing(gateway, tmp_path, words, reason):
     assert not gateway.submits
 
 
-def test_an_older_gateway_is_named_as_the_cause(gateway, tmp_path):
-    gateway.refuse = lambda method, path: (404, "not-found") if path.startswith("/objects") else None
-    assert "newer gateway" in gateway.client.run(*MAP, "s3://in", tmp_path / "out", status=REFUSED).stderr
-    assert not os.listdir(tmp_path)
-
-
 def test_a_listing_that_breaks_off_leaves_no_run(gateway, tmp_path):
     gateway.keys = ["a", "b"]
     gateway.refuse = lambda method, path: (503, "bucket-down") if "after=1" in path else None

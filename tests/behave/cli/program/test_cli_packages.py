@@ -21,6 +21,7 @@ from cli import INTERRUPTED, JOB, LOCAL, PROGRAM, REFUSED, USAGE, Client
 from harness import eventually
 from python_client import millrace  # noqa: F401 (puts the package on the path)
 from millrace._program import requirements
+from scripted_gateway import FLEET_LIMITS
 from wheels import Index, install, install_editable, make_venv, make_wheel, pip_wheels, site_packages
 
 PYTHON = "/usr/bin/python3"
@@ -126,6 +127,9 @@ def serve(answers):
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self):  # noqa: N802
+            if self.path == "/healthz":
+                self.send_error(404)
+                return
             seen.append((self.command, self.path, self.rfile.read(int(self.headers["Content-Length"] or 0)).decode()))
             status, document = answers[self.command, self.path.partition("?")[0]]
             self.send_response(status)
@@ -244,12 +248,6 @@ class TestVirtualEnvironment:
             (here / name).parent.mkdir(parents=True, exist_ok=True)
             (here / name).touch()
         assert words in ann.run("run", "--packages", folder, "--", "true", status=LOCAL, input="").stderr
-
-    @pytest.mark.not_core
-    def test_an_old_gateway_is_named(self, venv, here):
-        with serve({("GET", "/environments"): (200, {"environments": []})}) as (url, _):
-            ended = client_of(url, here).run("submit", "--packages", venv, "--", "true", status=REFUSED)
-        assert "upgrade the fleet" in ended.stderr
 
     @pytest.mark.not_core
     def test_the_real_size_is_checked_before_the_upload(self, fleet, venv, here):
@@ -639,7 +637,7 @@ class TestLists:
     def send(self, here):
         environments = {"environments": [{"name": "closed", "interpreter": PYTHON, "allowed": False},
                                          {"name": "py", "interpreter": PYTHON, "allowed": True}],
-                        "packages": {"has_builder": True}}
+                        "packages": {"has_builder": True}, **FLEET_LIMITS}
         with serve({("GET", "/environments"): (200, environments),
                     ("POST", "/jobs/run"): (400, {"code": "seen", "detail": "enough"})}) as (url, seen):
             def send(files, status=REFUSED):
@@ -674,7 +672,8 @@ class TestLists:
                  "r.txt": "-e .", "pyproject.toml": f'[project]\nrequires-python = "{specifiers}"',
                  "fit.py": f"# /// script\n# requires-python='{specifiers}'\n# ///"}
         write(here, files)
-        with serve({("GET", "/environments"): (200, {"environments": listed, "packages": {"has_builder": True}}),
+        document = {"environments": listed, "packages": {"has_builder": True}, **FLEET_LIMITS}
+        with serve({("GET", "/environments"): (200, document),
                     ("POST", "/jobs/run"): (400, {"code": "seen", "detail": "enough"})}) as (url, seen):
             for name in files:
                 client_of(url, here).run("submit", "--packages", name, "--", "true", status=REFUSED)

@@ -291,7 +291,7 @@ def test_unusable_addresses_are_refused(fleet, ann, bucket, key, status, words):
 # ---- faults of an upload ----
 
 MISSING = problem(404, "not-found")
-ENVIRONMENTS = {"environments": [{"name": "python3", "interpreter": "python3", "versions": {}}]}
+ENVIRONMENTS = {"environments": [{"name": "python3", "interpreter": "python3", "versions": {}, "allowed": True}]}
 
 
 @pytest.fixture(params=["c", "python"])
@@ -343,8 +343,6 @@ def test_a_checksum_that_the_gateway_contradicts_is_forgotten(send, tmp_path):
     assert not os.listdir(tmp_path / "cache/millrace/data")
 
 
-@pytest.mark.parametrize("size", [3 * MIB, 2048 * MIB])
-def test_an_older_gateway_refuses_data_with_its_name_and_a_remedy(send, size):
-    write_data("one", size)
-    said = send({}, MISSING, problem(413, "too-large"), status=REFUSED)
-    assert all(words in said for words in ("the largest: data/ref.bin", " put" if "--with" in said else ".put()"))
+def test_data_that_the_gateway_refuses_is_named(send):
+    write_data("one", MIB)
+    assert "the largest: data/ref.bin" in send(LIMITS, MISSING, problem(413, "too-large"), status=REFUSED)

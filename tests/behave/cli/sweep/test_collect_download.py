@@ -9,10 +9,10 @@ import tarfile
 
 import pytest
 
-from cli import AWAY, INTERRUPTED, OK, REFUSED, Client
+from cli import AWAY, INTERRUPTED, OK, Client
 from collecting import REFUSED_ENTRIES, tree
 from harness import eventually
-from scripted_gateway import ID, gateway, part, problem  # noqa: F401 (a fixture)
+from scripted_gateway import ID, gateway, part  # noqa: F401 (a fixture)
 
 TYPE = "application/vnd.millrace.files+tar"
 FETCH = "result", ID, "--collect", "got"
@@ -99,8 +99,3 @@ def test_large_file__is_not_held_in_memory_and_an_interrupt_removes_it(client, a
     process.communicate(timeout=120)
     assert (process.returncode, tree(tmp_path)) == (INTERRUPTED, {})
     assert int(peak) << 10 < size
-
-
-def test_older_gateway__is_named_as_the_cause(client, answers):
-    answers.append(problem(400, "bad-parameter", "run has no parameter 'collect'"))
-    assert "0.4.0 or later" in client.run("run", "--collect", ".", "--", "true", input="", status=REFUSED).stderr
