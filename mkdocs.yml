@@ -151,6 +151,7 @@ nav:
       - internals/design.md
       - internals/words.md
       - internals/delivery.md
+      - internals/messages.md
       - internals/in-place.md
       - internals/measurements.md
       - internals/reliability.md

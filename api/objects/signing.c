@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* signing.c - POST /jobs/ID/objects. docs/reference/protocol.md#objects lists the actions.
+/* signing.c - POST /jobs/ID/objects. docs/internals/messages.md#objects lists the actions.
  *
  *   read the job's record -> prepare: check access -> work: ask the bucket -> settle: tell the store -> answer
  *

@@ -102,7 +102,7 @@ async function saveTable(found) {
         toast(`Too large for a cell, or no text: ${plural(leftOut, "output")}. Use millrace results --out.`, true);
 }
 
-// The description is a stored format: docs/reference/protocol.md, "Named maps".
+// The description is a stored format: docs/internals/messages.md, "Named maps".
 const isPythonMap = (found) => found.description?.startsWith("Python map of ");
 
 const tableButton = (found) =>

@@ -10,8 +10,7 @@
  * own message (submit/commit.c) unless a live worker reports that it consumes bundles, or the kind has no worker at all
  * and its queue is already long enough to start many. In every other case repair/requeue.c splits the queued bundles.
  *
- * Bundles are large only while all those workers state that they take such. Otherwise they have the size that
- * protocol.md promises to every worker.
+ * Bundles are large only while all those workers state that they take such. Otherwise they have 64 KiB.
  */
 #include "api/queue/bundler.h"
 

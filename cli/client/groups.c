@@ -135,7 +135,7 @@ const char *group_title(const json_t *group) { return text_of(group, *text_of(gr
 
 bool group_is_python_map(const json_t *group)
 {
-    static const char start[] = "Python map of "; /* a stored format: docs/reference/protocol.md, "Named maps" */
+    static const char start[] = "Python map of "; /* a stored format: docs/internals/messages.md, "Named maps" */
 
     return starts_with(text_of(group, "description"), start);
 }

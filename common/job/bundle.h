@@ -3,7 +3,7 @@
  *
  * The message has the kind "KIND.bundles"; created_ms is the time of publishing by the store's clock. For each job the
  * body has the length of its packed form (msg.h), a newline, and that form without the fields shared by all jobs: kind,
- * content type, epoch, copy and sender. docs/reference/protocol.md is the specification. */
+ * content type, epoch, copy and sender. */
 #ifndef MILLRACE_BUNDLE_H
 #define MILLRACE_BUNDLE_H
 

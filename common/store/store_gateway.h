@@ -238,7 +238,7 @@ enum stats_detail {
     STATS_BEATS,    /* its cost grows with the fleet */
 };
 
-/* OK with data: JSON with epoch, jobs, kinds, outbox, workers and histograms (docs/reference/protocol.md). */
+/* OK with data: JSON with epoch, jobs, kinds, outbox, workers and histograms. */
 void store_stats(struct store *s, enum stats_detail detail, store_fn *fn, void *ctx);
 
 /* The same, also for the declared pools that are not in use. pools: JSON; see stats.lua. */

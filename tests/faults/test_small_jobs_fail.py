@@ -159,7 +159,7 @@ def test_a_job_completes_once_if_the_worker_is_killed_between_finish_and_ack(fle
 
 
 def publish_bundle(servers, job):
-    """Publishes a bundle of one job with the input 0, as docs/reference/protocol.md describes. Returns its id."""
+    """Publishes a bundle of one job with the input 0, as docs/internals/messages.md describes. Returns its id."""
     store, bundle = servers.store(), str(uuid.uuid4())
     now = store.time()[0] * 1000
     packed = json.dumps({"id": job, "created": now, "params": '{"iterations":1}', "body": 1}) + "\n0"

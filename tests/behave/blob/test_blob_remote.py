@@ -46,7 +46,7 @@ def sum_of(data, head=0):
 
 
 class Blobs:
-    """/blobs as docs/reference/protocol.md has them, in memory, with a lever for every bad day."""
+    """/blobs as docs/internals/messages.md has them, in memory, with a lever for every bad day."""
 
     def __init__(self):
         self.kept = {}  # name: (bytes, head)

@@ -8,8 +8,12 @@
 -- slots for the job.
 -- second: 1 after the answer `ask`; 2 from a worker that cannot run the job, and only needs to know if it is still live;
 -- 3 from one that asks unfit.lua before it runs a job that has been passed on.
--- docs/reference/protocol.md lists the answers and how to replay them. Details:
---   run, mine   fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
+-- The answers:
+--   ask, pack   call again: after 400 ms with `second` 1, or with the packed message
+--   gone        the job has no record, and its message is dropped
+--   terminal    likewise for an ended job. If this claim has ended it: fence, attempt, errors, started, code, detail
+--   run, mine   (mine: this copy was claimed before, and the answer was lost)
+--               fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
 --               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from.
 --               If `born` has `grows`, they are 0 and '' without one. Then follow the lost owner's last peak or 0, and

@@ -2,8 +2,9 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- uses: transition
 -- replay(epoch, id, packed[, fence]): decides whether a message from the dead queue may be published again;
--- docs/reference/protocol.md lists the answers. A failed job is retried with this message, which is reserved in the
--- outbox so that the relay publishes it if the caller dies. After a loss of data, pass the fence of the first answer.
+-- exists: the job has not ended. gone: it has no record, so the message needs the epoch 0. ok, until, fence: the failed
+-- job is retried with this message, which is reserved in the outbox so that the relay publishes it if the caller dies.
+-- After a loss of data, pass the fence of the first answer.
 -- Refused for a tile, for a completed or cancelled job, and when memory is full.
 local id, now = ARGV[2], (clock())
 local job = transition.read(id)
