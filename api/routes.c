@@ -536,7 +536,7 @@ const struct route gateway_routes[] = {
      .help = "Tells a host's workers to finish their jobs and exit.",
      .segment = "The workers' `host`, as in GET /workers.",
      .answers = ANSWERS({202, "Drain"}),
-     .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_WRONG_STATE, ERR_STORE_DOWN)},
+     .errors = ERRORS(ERR_PARAM, ERR_NOT_FOUND, ERR_STORE_DOWN)},
     {"GET", "/workers/*/drain", &drain_state_handler, NULL, NULL, ACCESS_WATCH,
      .help = "Reports whether a drained worker has exited. One that GET /workers omits may only be paused or cut off.",
      .segment = "Id of a drained worker.",

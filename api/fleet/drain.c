@@ -16,20 +16,18 @@
 #include "common/member.h"
 
 #define HOSTS_BYTES 900 /* of the list in an error's detail */
-#define TOO_OLD "workers older than 0.4.0 cannot drain; stop them with SIGTERM on their host"
 #define IN_POD "Kubernetes restarts a container whose worker has exited; to empty a node, use kubectl drain"
 
 struct drain {
     struct request *request;
-    json_t         *draining, *unsupported; /* arrays of worker ids */
-    json_t         *listed, *other_hosts;   /* objects, used as sets */
+    json_t         *draining;             /* an array of worker ids */
+    json_t         *listed, *other_hosts; /* objects, used as sets */
     bool            is_in_pod;
 };
 
 static void drain_free(struct drain *d)
 {
     json_decref(d->draining);
-    json_decref(d->unsupported);
     json_decref(d->listed);
     json_decref(d->other_hosts);
     free(d);
@@ -41,8 +39,7 @@ static void add_worker(struct drain *d, const char *beat)
     const char *host = text_of(worker, "host");
 
     if (*host && strcasecmp(host, request_segment(d->request)) == 0) {
-        json_array_append(json_object_get(worker, "drained") ? d->draining : d->unsupported,
-                          json_object_get(worker, "id"));
+        json_array_append(d->draining, json_object_get(worker, "id"));
         json_object_set_new(d->listed, text_of(worker, "id"), json_true());
         d->is_in_pod |= json_is_true(json_object_get(worker, "in_pod"));
     } else if (*host) {
@@ -73,11 +70,10 @@ static void answer_unknown_host(const struct drain *d)
 static void answer_draining(const struct drain *d)
 {
     struct request *r = d->request;
-    const char     *warning = json_array_size(d->unsupported) ? TOO_OLD : d->is_in_pod ? IN_POD : NULL;
-    json_t    *answer = json_pack("{ss sO sO ss*}", "host", request_segment(r), "draining", d->draining, "unsupported",
-                                  d->unsupported, "warning", warning);
-    char      *text = json_dumps(answer, JSON_COMPACT);
-    struct buf body = {0};
+    json_t         *answer = json_pack("{ss sO s[] ss*}", "host", request_segment(r), "draining", d->draining,
+                                       "unsupported", "warning", d->is_in_pod ? IN_POD : NULL);
+    char           *text = json_dumps(answer, JSON_COMPACT);
+    struct buf      body = {0};
 
     log_event(EVENT_HOST_DRAINED, LOG_TEXT("host", request_segment(r)),
               LOG_INT("workers", (int64_t)json_array_size(d->draining)), LOG_BY(r));
@@ -109,8 +105,6 @@ static bool is_refused(const struct drain *d, enum store_answer answer)
         request_fail(r, ERR_STORE_DOWN, "Redis has just come back and may not list all workers yet; try again");
     else if (json_array_size(d->draining))
         return false;
-    else if (json_array_size(d->unsupported))
-        request_fail(r, ERR_WRONG_STATE, TOO_OLD);
     else
         answer_unknown_host(d);
     return true;
@@ -164,7 +158,7 @@ static void on_workers(void *ctx, const struct store_reply *reply)
         return;
     }
     d = xmalloc(sizeof *d);
-    *d = (struct drain){r, json_array(), json_array(), json_object(), json_object(), false};
+    *d = (struct drain){r, json_array(), json_object(), json_object(), false};
     for (size_t i = 0; i < reply->item_count; i++)
         add_worker(d, reply->items[i].id);
     store_job_owners(store_held(request_gateway(r)->store), "", on_owners, d);

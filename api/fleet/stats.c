@@ -352,24 +352,6 @@ static void answer_outbox_room(struct request *r, json_t *store)
 
 /* ---- both in short, as an event ------------------------------------------------------ */
 
-static json_t *worker_totals(json_t *store)
-{
-    json_t    *workers = json_object_get(store, "workers"), *totals = json_object_get(store, "totals");
-    json_int_t busy = 0, slots = 0, busy_slots = 0;
-
-    if (totals)
-        return json_incref(totals);
-    for (size_t i = 0; i < json_array_size(workers); i++) {
-        json_t *worker = json_array_get(workers, i);
-
-        busy += count_of(worker, "busy") > 0;
-        slots += count_of(worker, "slots");
-        busy_slots += count_of(worker, "busy");
-    }
-    return json_pack("{s:I, s:I, s:I, s:I}", "count", (json_int_t)json_array_size(workers), "busy", busy, "slots",
-                     slots, "busy_slots", busy_slots);
-}
-
 /* With the jobs that wait: `ready` counts messages, also those of jobs that have ended. */
 static json_t *queues_with_pending(const struct gateway *gw, json_t *store)
 {
@@ -415,7 +397,7 @@ void status_to_json(struct gateway *gw, const struct store_reply *reply, struct 
     put_member("queues", queues_with_pending(gw, store), out);
     put_member("pools", all_pool_stats(gw, store), out);
     put_member("outbox", json_incref(json_object_get(store, "outbox")), out);
-    put_member("workers", worker_totals(store), out);
+    put_member("workers", json_incref(json_object_get(store, "totals")), out);
     buf_text(out, "}");
     json_decref(store);
 }

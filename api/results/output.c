@@ -180,8 +180,7 @@ static void send_text(struct reader *rd, const struct store_reply *reply, const 
         output_put_text(&rd->cursor, &piece, &rd->text);
     if (reply->has_no_output && !rd->has_no_output_note)
         output_put_note(&rd->cursor, &rd->text,
-                        "the worker that runs the job shows no output: it is an older release, or has "
-                        "MILLRACE_OUTPUT_MAX=0");
+                        "the worker that runs the job shows no output: it has MILLRACE_OUTPUT_MAX=0");
     rd->has_no_output_note |= reply->has_no_output;
     rd->is_over = !may_wait && reply->data_len < READ_BYTES; /* a short read has reached the end, as has an archive */
     rd->is_broken = may_wait && rd->all->is_stopped; /* a normal end would tell the client that the job has ended */

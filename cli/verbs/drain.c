@@ -132,7 +132,7 @@ static enum outcome follow(struct cli *cli, const json_t *drain)
         print_json(drain);
     else
         printf("%s: %zu worker%s %s\n", host, json_array_size(ids), is_one ? "" : "s", waits ? "exited" : "draining");
-    return json_array_size(json_object_get(drain, "unsupported")) ? EXIT_REFUSED : EXIT_OK;
+    return EXIT_OK;
 }
 
 static enum outcome run(struct cli *cli)
@@ -159,8 +159,8 @@ const struct verb verb_drain = {
     .examples = "millrace drain --wait node7\n",
     .text = "HOST is a name that `millrace workers` shows. The command returns when its workers take no new jobs.\n"
             "Running jobs continue up to their own time limits. A drain cannot be undone, but a worker that starts\n"
-            "there later serves as usual. The exit status is 3 if a worker is too old to drain, and 1 if one\n"
-            "no longer reports and has not confirmed its exit.\n",
+            "there later serves as usual. The exit status is 1 if a worker no longer reports and has not confirmed\n"
+            "its exit.\n",
     .options = options,
     .operands_min = 1,
     .operands_max = 1,

@@ -440,7 +440,6 @@ void store_beat(struct store *s, const char *worker, const char *json, const cha
     call_text(c, bundles);
     call_text(c, profile);
     call_int(c, busy);
-    call_text(c, "time");
     call_run(c);
 }
 

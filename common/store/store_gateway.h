@@ -234,7 +234,7 @@ void store_schedule(struct store *s, const char *const words[], store_fn *fn, vo
 
 enum stats_detail {
     STATS_NO_WORKERS,
-    STATS_PROFILES, /* one entry for equal workers (census.lua), and `totals`; as BEATS while an older worker lives */
+    STATS_PROFILES, /* one entry for equal workers (census.lua), and `totals` */
     STATS_BEATS,    /* its cost grows with the fleet */
 };
 

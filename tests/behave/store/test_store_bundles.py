@@ -292,13 +292,13 @@ LARGE = f"hash={1 << 20}"
 def test_bundles_are_large_only_if_each_worker_has_stated_that_size(store, beats, takes_large):
     store.r.delete("settling")
     for number, bundles in enumerate(beats):
-        store.call("beat", f"w{number}", "{}", "", "[]", bundles)
+        store.beat(f"w{number}", bundles=bundles)
     _, codes, _, answer = store.call("readers", "hash", "matrix")
     assert (codes[0], answer) == ("y", takes_large)
 
 
 @pytest.mark.not_core
 def test_bundles_stay_small_after_a_restart_until_all_workers_had_time_to_beat(store):
-    store.call("beat", "w1", "{}", "", "[]", LARGE)
+    store.beat("w1", bundles=LARGE)
     store.r.set("settling", 1)
     assert store.call("readers", "hash")[3] == 0

@@ -21,10 +21,9 @@ def set_last_beat(store, name, ms):
         store.r.zadd(key, {name: ms}, xx=True)
 
 
-def beat(store, name, slots, busy, is_older=False, **more):
+def beat(store, name, slots, busy, **more):
     own = profile(slots, **more)
-    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", "",
-               *(() if is_older else (json.dumps(own), busy)))
+    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", "", json.dumps(own), busy)
     store.r.persist(f"worker:{name}")
     set_last_beat(store, name, NEVER)
 
@@ -46,15 +45,6 @@ def test_workers_are_counted_as_they_change_leave_and_die(store):
     beat(store, "b", 4, 1, drained=True)
     set_last_beat(store, "c", store.now() - 5000)
     assert summary(store)["workers"] == [profile(4, drained=True)] and history(store) == "1 4 1"
-
-
-def test_an_older_worker_is_counted_by_its_beat(store):
-    for number in range(70):
-        beat(store, f"new-{number}", 1, 1)
-    beat(store, "old", 8, 2, is_older=True)
-    assert summary(store) == store.stats() and history(store) == "71 78 72"
-    store.call("leave", "old")
-    assert summary(store)["workers"] == [profile(1)]
 
 
 @pytest.mark.parametrize("call", [("stats", "none"), ("stats", "profiles"), ("history_append", 1),

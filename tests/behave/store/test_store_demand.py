@@ -296,7 +296,7 @@ def test_new_workers_get_tiles_when_the_next_one_ends(store):  # noqa: F811
     product.split()
     tiles = product.relay()
     assert len(tiles) == 4
-    store.call("beat", "w", '{"slots":8}', "")
+    store.beat("w", slots=8)
     finish_member(store, tiles[0])
     assert len(product.relay()) == 16 - 3
 

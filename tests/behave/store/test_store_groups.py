@@ -69,14 +69,12 @@ def test_no_more_members_are_let_go_than_the_fleet_takes_soon(store):
     assert sorted(members) == [0, 1, 2, 3]
     finish_member(store, members[1])
     assert sorted(group.relay()) == [4]
-    store.call("beat", "w1", '{"slots":2,"busy":1}', "")
-    store.call("beat", "w2", '{"slots":1}', "")
-    store.call("beat", "odd", "no json", "")
+    store.beat("w1", slots=2, busy=1)
+    store.beat("w2")
     group.split()
     assert sorted(group.relay()) == [5, 6]
     group.split()
     assert group.relay() == {}
-    store.call("leave", "odd")
 
 
 def test_gateways_hear_of_new_outbox_entries(store, group):

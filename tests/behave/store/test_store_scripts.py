@@ -826,8 +826,8 @@ def test_stats_are_one_consistent_text(store, pending):
     store.leased(make_pending(store))
     store.cancel(make_pending(store))
     store.fail(store.leased(make_pending(store)), "permanent")
-    store.call("beat", "w1", '{"id":"w1"}', '[["wait:hash","0.5",2],["wait:hash","sum",0.75]]')
-    store.call("beat", "w1", '{"id":"w1"}', '[["wait:hash","0.5",1]]')
+    store.beat("w1", samples='[["wait:hash","0.5",2],["wait:hash","sum",0.75]]')
+    store.beat("w1", samples='[["wait:hash","0.5",1]]')
     stats = store.stats()
     states = {"accepted": 6, "pending": 1, "in-progress": 1, "retrying": 1, "completed": 1, "failed": 1,
               "cancelled": 1}

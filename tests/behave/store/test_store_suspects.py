@@ -44,7 +44,7 @@ def run_newer(store, **fields):
 
 
 def hold(store, count):
-    store.call("beat", "w1", json.dumps({"id": "w1", "queues": {KIND: {"held": count}}}), "")
+    store.beat("w1", queues={KIND: {"held": count}})
 
 
 def suspicion(store, job):
@@ -232,7 +232,7 @@ def test_those_ten_minutes_start_over(store, sign):
     job, other = make_pending(store), make_pending(store)
     watch(store, 15)
     each = {"held": lambda: hold(store, 1), "a new epoch": store.new_epoch,
-            "a foreign worker": lambda: store.call("beat", "w1", "{}", ""),
+            "a foreign worker": lambda: store.beat("w1"),
             "passed on": lambda: store.call("due", other.id, other.epoch, other.born())}
     watch(store, 1, each.get(sign, lambda: None), is_empty=sign != "a message")
     hold(store, 0)

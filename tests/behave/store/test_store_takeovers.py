@@ -60,7 +60,7 @@ def test_a_renewal_that_waited_in_a_frozen_redis_does_not_convince_a_new_worker(
     lease = store.leased(pending, OWNER)
     store.r.zadd("workers", {"owner": store.now() - MINUTE})
     store.renew(lease, lease_ms=LEASE)
-    store.call("beat", "owner", "{}", "")
+    store.beat("owner")
     assert claim(store, pending, since=1) == "held"
 
 
@@ -87,8 +87,5 @@ def test_a_tile_and_a_visit_of_its_parent_are_awaited_too(store, group):
         assert store.renew(lease) == "ok"
 
 
-def test_a_beat_gets_the_time_only_if_it_asks(store):  # noqa: F811
-    """A worker for release 0.4.0 may expect exactly four elements."""
-    beat = "beat", "w1", "{}", "", "", "", "{}", 0
-    assert store.call(*beat) == ["ok", 1, "", 0]
-    assert store.now() <= store.call(*beat, "time")[4] <= store.now()
+def test_a_beat_gets_the_time(store):  # noqa: F811
+    assert store.now() <= store.beat("w1")[4] <= store.now()

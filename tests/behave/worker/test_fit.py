@@ -282,20 +282,6 @@ def test_a_worker_does_not_reserve_slots_for_a_job_that_it_does_not_fit(fleet):
 
 
 @pytest.mark.not_core
-def test_a_worker_of_an_older_release_counts_as_fitting(fleet):
-    store = fleet.servers.store()
-    store.set("worker:old", json.dumps({"id": "old", "pid": 0, "slots": 1, "kinds": ["run"]}))
-    store.zadd("workers", {"old": 1e15})
-    try:
-        start(fleet, {"sh": SHELL}, MILLRACE_UNFIT_SECONDS=0)
-        job = submit(fleet, "true")
-        await_why(fleet, job, "a free slot")
-    finally:
-        store.zrem("workers", "old")
-    assert fleet.wait_end(job)["state"] == "failed"
-
-
-@pytest.mark.not_core
 def test_a_job_that_always_asks_for_the_other_python_fails(fleet, tmp_path):
     start(fleet)
     start(fleet, with_python_3_99(tmp_path))

@@ -129,17 +129,10 @@ def test_worker_that_stays_drained_exits_only_at_sigterm(fleet):
     assert worker.wait() == DRAINED
 
 
-def test_unknown_host_and_old_worker_are_explained(fleet):
-    client, store = client_of(fleet), fleet.servers.store()
-    assert "no workers now" in client.run("drain", HOST, status=REFUSED).stderr
-    store.set("worker:old", json.dumps({"id": "old", "host": HOST, "slots": 1, "busy": 0, "kinds": ["hash"]}))
-    store.zadd("workers", {"old": 2**50})
+def test_an_unknown_host_is_explained(fleet):
+    assert "no workers now" in client_of(fleet).run("drain", HOST, status=REFUSED).stderr
+    start_listed(fleet)
     refused(fleet.call("POST", "/hosts/no-such/drain"), 404, "not-found", "no-such", f"hosts with workers: {HOST}")
-    refused(fleet.call("POST", f"/hosts/{HOST}/drain"), 409, "wrong-state", "0.4.0", "SIGTERM")
-    worker = start_listed(fleet)
-    ended = client.run("drain", HOST, "--wait", "--json", status=REFUSED)
-    assert json.loads(ended.stdout)["unsupported"] == ["old"] and "cannot drain" in ended.stderr
-    assert worker.wait() == DRAINED
 
 
 @pytest.mark.not_core

@@ -55,8 +55,11 @@ class Records:
         self.r.set(f"work:length:{name}", f"{runs} {runs} {runs * seconds}")
 
     def worker(self, **beat):
-        self.r.zadd("workers", {"w": 2**50})
-        self.r.set("worker:w", json.dumps({"kinds": [KIND], "slots": 4, **beat}))
+        profile = json.dumps({"kinds": [KIND], "slots": 4, **beat})
+        self.run("beat", "w", profile, "", "[]", "", profile, 0)
+        self.r.persist("worker:w")
+        for key in "workers", "work:census:seen":
+            self.r.zadd(key, {"w": 2**50})
 
     def run(self, script, *arguments):
         text = script_text(script)

@@ -21,7 +21,7 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
     'listed:handed-back work:length: work:ended: work:gaps work:drain: work:gateways work:pools ' ..
     'work:pools:cursors work:declared: work:environments: work:audit:pools work:found:pools work:returned ' ..
-    'work:offers work:offer: work:offered-since work:older work:unfit: work:seek: work:census: work:lacks: ' ..
+    'work:offers work:offer: work:offered-since work:unfit: work:seek: work:census: work:lacks: ' ..
     'work:small-bundles ' ..
     'work:stale: work:slots: work:census:entries work:census:seen work:census:vanished work:size: work:unserved:'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..

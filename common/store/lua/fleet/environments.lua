@@ -14,17 +14,6 @@ for i = 1, #fields, 2 do
     found[fields[i]] = fields[i + 1]
 end
 
--- Older workers report only to the hash.
-local function add_older(name, variants)
-    local older = {versions = found[name], platform = found[name .. '/platform'] or '{}', has_builder = true}
-    for _, variant in ipairs(variants) do
-        if variant.versions == older.versions and variant.platform == older.platform then
-            return
-        end
-    end
-    variants[#variants + 1] = older
-end
-
 -- Reports have only just begun, a worker still probes its interpreter, or the last one with some Python has just left.
 local function is_settling(name)
     local is_live = {}
@@ -41,9 +30,6 @@ end
 
 for name, variants in pairs(offers().variants(all)) do
     found[name .. '/settling'] = tostring(is_settling(name))
-    if found[name] and not pool and offers().has_older('run') then
-        add_older(name, variants)
-    end
     found[name], found[name .. '/platform'] = variants[1].versions, variants[1].platform
     for i, variant in ipairs(variants) do
         variants[i] = string.format('{"versions":%s,"platform":%s,"has_builder":%s}', variant.versions, variant.platform,

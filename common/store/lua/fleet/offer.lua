@@ -29,12 +29,11 @@ call('SET', 'work:offered-since', call('GET', 'work:offered-since') or now, 'PX'
 
 local own, all = cjson.decode(text), offers().all(now)
 
--- The hash is for older gateways, and for the time without workers. An older worker writes it only once.
+-- The hash is for the time without workers.
 local hash = offers().environments_key(own.pool)
-local write = not own.pool and offers().has_older('run') and 'HSETNX' or 'HSET'
 for environment, variants in pairs(offers().variants(offers().of_pool(all, own.pool))) do
-    call(write, hash, environment, variants[1].versions)
-    call(write, hash, environment .. '/platform', variants[1].platform)
+    call('HSET', hash, environment, variants[1].versions)
+    call('HSET', hash, environment .. '/platform', variants[1].platform)
 end
 
 local phrases, is_said = {}, {}

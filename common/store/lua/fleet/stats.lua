@@ -52,7 +52,7 @@ for i = 1, #fields, 2 do
     hist[name][bucket] = tonumber(fields[i + 1])
 end
 local reported, totals = {}, ''
-if ARGV[2] == 'profiles' and census().is_complete() then
+if ARGV[2] == 'profiles' then
     local count, slots, busy_slots, busy = census().totals()
     totals = string.format(',"totals":{"count":%d,"busy":%d,"slots":%d,"busy_slots":%d}', count, busy, slots, busy_slots)
     workers = census().profiles()
@@ -107,7 +107,7 @@ if next(declared) or #run_queues > 1 or string.find(workers_json, '"pool":', 1, 
     for name in pairs(declared) do
         pool_named(name)
     end
-    census().each_worker(add_workers)
+    census().each_profile('', add_workers)
 else
     pools.default = kinds.run or {}
     add_slots_wanted(kinds.run, 'run')

@@ -146,11 +146,7 @@ local function find_fitting(accepts)
             seen = math.max(seen, has_sick and now or offer.count == 0 and offer.seen or 0)
         end
     end
-    local may_have_older = q.learned.is_certain or offers().has_older(job.kind) -- no job fails because of a cache
-    return not pool and not job.in_place and may_have_older and offers().find_older(job.kind, function(worker)
-        return not worker.draining and has_slots(worker, job) and (worker.slot_memory or 0) >= (learned.default_memory or 0)
-            and (not accepts or accepts(worker.id, worker))
-    end), seen
+    return false, seen
 end
 
 local function host_of(name)

@@ -1,8 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- census.lua - counts the live workers by profile, so that a summary of the fleet need not read every beat.
 --
--- A profile is JSON with these members of a beat: kinds, pool, slots, slot_memory, drained. Workers before release
--- 0.4.0 send none. While one of them lives, the census is incomplete, and the beats are read instead.
+-- A profile is JSON with these members of a beat: kinds, pool, slots, slot_memory, drained.
 -- A worker with a broken disk adds `broken`: tmp, blobs -> whether it is that one. One in a pod adds `in_pod`.
 -- A resident worker adds `resident`: its slots while it is ready, else 0.
 --
@@ -70,18 +69,12 @@ census = function()
         if before then
             count(before, '-')
         else
-            expire(now) -- older gateways never do
+            expire(now)
         end
     end
 
-    function t.is_complete()
-        local now = clock()
-        expire(now)
-        return call('ZCARD', SEEN) == call('ZCOUNT', 'workers', now - BEAT_MS + 1, '+inf')
-    end
-
-    -- Only if is_complete.
     function t.profiles()
+        expire((clock()))
         return call('HKEYS', PROFILES)
     end
 
@@ -109,31 +102,9 @@ census = function()
         end
     end
 
-    -- Calls visit(profile or beat, number of such workers) for all live workers.
-    function t.each_worker(visit)
-        if not t.is_complete() then
-            return t.each_beat('', function(worker)
-                visit(worker, 1)
-            end)
-        end
-        t.each_profile('', visit)
-    end
-
-    local function totals_of_beats()
-        local workers, slots, busy_slots, busy_workers = 0, 0, 0, 0
-        t.each_beat('', function(worker)
-            local busy = tonumber(worker.busy) or 0
-            workers, slots = workers + 1, slots + (tonumber(worker.slots) or 0)
-            busy_slots, busy_workers = busy_slots + busy, busy_workers + math.min(busy, 1)
-        end)
-        return workers, slots, busy_slots, busy_workers
-    end
-
     -- Returns the number of workers, of their slots, of busy slots, and of workers with a busy slot.
     function t.totals()
-        if not t.is_complete() then
-            return totals_of_beats()
-        end
+        expire((clock()))
         local slots, found, busy = 0, call('HGETALL', PROFILES), call('HMGET', BUSY, 'slots', 'workers')
         for i = 1, #found, 2 do
             slots = slots + cjson.decode(found[i]).slots * found[i + 1]

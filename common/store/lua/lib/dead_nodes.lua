@@ -34,7 +34,7 @@ local function dead_nodes(now)
     end
 
     local live = {}
-    census().each_worker(function(worker, count)
+    census().each_profile('', function(worker, count)
         table.insert(live, {worker = worker, slots = count * (tonumber(worker.slots) or 0)})
     end)
     local vanished = read_vanished()

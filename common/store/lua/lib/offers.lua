@@ -1,12 +1,10 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census
 -- offers.lua - what workers offer to programs. Equal workers share one offer, so reading them does not grow with the fleet.
 --
 --   work:offers         zset of offers by their last report
 --   work:offer:SHA      zset of the workers with this offer, by their last report
 --   work:offered-since  since when some worker has reported without a gap
 --   work:lacks:SHA      cache of offer.lua's answer to this offer
---   work:older          cache of has_older, 1 s
 --   work:environments:POOL   like `environments`, which is for the default pool
 --
 -- An offer is JSON: kinds (a set), machine, glibc, default_memory, pool (unless default), sender (if it serves only
@@ -56,28 +54,6 @@ offers = function()
         for _, text in ipairs(call('ZRANGE', 'work:offers', 0, -1)) do
             call('ZREM', t.key(text), name)
         end
-    end
-
-    -- Whether `accepts` is true for the beat of a worker of this kind that makes no offers, as before release 0.4.0.
-    function t.find_older(kind, accepts)
-        for _, name in ipairs(census().is_complete() and {} or call('ZRANGE', 'workers', 0, -1)) do
-            local text = call('GET', 'worker:' .. name)
-            local is_older = text and not string.find(text, '"lacks":', 1, true)
-            if is_older and string.find(string.match(text, '"kinds": ?(%b[])') or '', '"' .. kind .. '"', 1, true) and
-                (not accepts or accepts(cjson.decode(text))) then
-                return true
-            end
-        end
-        return false
-    end
-
-    function t.has_older(kind)
-        local field = kind .. call('ZCARD', 'workers')
-        if call('HEXISTS', 'work:older', field) == 0 then
-            call('HSET', 'work:older', field, t.find_older(kind) and 1 or 0)
-            call('PEXPIRE', 'work:older', 1000, 'NX')
-        end
-        return call('HGET', 'work:older', field) == '1'
     end
 
     -- Returns NAME -> the different intact installations of this environment on live workers, the most common first.

@@ -39,24 +39,14 @@ supply = function()
         return not worker.resident and t.serves(worker, queue)
     end
 
-    -- Returns the profile or beat of this work queue's largest scaled worker, decoded, or {}. Beats are only sampled.
+    -- Returns the profile of this work queue's largest scaled worker, decoded, or {}.
     function t.worker_of(queue)
-        local largest, left = {}, 16
-        local function consider(worker)
-            if t.is_scaled_for(worker, queue) then
-                largest = is_larger(worker, largest) and worker or largest
-                left = left - 1
+        local largest = {}
+        census().each_profile('', function(worker)
+            if t.is_scaled_for(worker, queue) and is_larger(worker, largest) then
+                largest = worker
             end
-            return left <= 0
-        end
-        if census().is_complete() then
-            for _, profile in ipairs(census().profiles()) do
-                consider(cjson.decode(profile))
-            end
-        else
-            local word = queue == 'builtin' and t.BUILTIN[1] or string.match(queue, '^run%-(.*)') or queue
-            census().each_beat('"' .. word .. '"', consider)
-        end
+        end)
         return largest
     end
 

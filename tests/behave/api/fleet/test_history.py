@@ -32,9 +32,8 @@ def make_due(store):
 
 
 def test_entry__is_written_once_per_interval_however_many_calls_there_are(store):
-    store.call("beat", "w1", '{"slots":4,"busy":3}', "")
-    store.call("beat", "w2", '{"slots":2,"busy":0}', "")
-    store.call("beat", "odd", "no report", "")
+    store.beat("w1", slots=4, busy=3)
+    store.beat("w2", slots=2)
     make_pending(store), store.finish(store.leased(make_pending(store))), store.leased(make_pending(store))
     before = store.now() // 10_000
     for _ in range(5):
@@ -178,7 +177,7 @@ def test_copies_of_the_histograms__are_bounded(store):
     for step in 60, 600:
         for back in range(300, 0, -1):
             store.r.xadd(f"history:hist:{step}", {"at": 0}, id=f"{now - back * step * 1000}-0")
-    store.call("beat", "w1", "{}", '[["run:hash",3,7]]')
+    store.beat("w1", samples='[["run:hash",3,7]]')
     store.call("history_append")
     assert [store.r.xlen(f"history:hist:{step}") for step in (60, 600)] == [62, 146]
     assert store.r.xrevrange("history:hist:60", count=1)[0][1][b"run:hash|3"] == b"7"

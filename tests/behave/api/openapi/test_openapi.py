@@ -258,15 +258,13 @@ def drain_calls(client):
     """With copies of a beat, so that the fleet keeps its worker."""
     store, path = client.fleet.servers.store(), "/hosts/{id}/drain"
     beat = eventually(lambda: client.fleet.stats()["workers"])[0]
-    old = {name: value for name, value in beat.items() if name != "drained"}
-    for name, copy, status in ("pod", beat | {"in_pod": True}, 202), ("old", old, 409):
-        store.set(f"worker:{name}", json.dumps(copy | {"id": name, "host": name}))
-        store.zadd("workers", {name: 2**50})
-        eventually(lambda: client.fleet.call("POST", "/hosts/none/drain").status_code != 503, deadline=30)
-        client("GET", "/workers", 200)
-        client("POST", path, status, name)
-        store.zrem("workers", name)
-        store.delete(f"worker:{name}")
+    store.set("worker:pod", json.dumps(beat | {"id": "pod", "host": "pod", "in_pod": True}))
+    store.zadd("workers", {"pod": 2**50})
+    eventually(lambda: client.fleet.call("POST", "/hosts/none/drain").status_code != 503, deadline=30)
+    client("GET", "/workers", 200)
+    client("POST", path, 202, "pod")
+    store.zrem("workers", "pod")
+    store.delete("worker:pod")
     client("POST", path, 400, "none", "no_such=1")
     client("POST", path, 404, "none")
     assert client("GET", "/workers/{id}/drain", 200, "pod").json() == {"exited": False, "has_lease": False}
