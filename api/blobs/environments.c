@@ -13,7 +13,6 @@
 #include "api/queue/placement.h"
 #include "api/reply/errors.h"
 #include "common/job/in_place.h"
-#include "common/member.h"
 #include "common/str.h"
 #include "kinds/command/spec/list.h"
 #include "kinds/command/spec/variables.h"

@@ -261,7 +261,8 @@ static void attempt_ended(struct http *h, struct exchange *x, CURLcode code)
         h->patience->has_run_out &= x->t->status >= 500;
         probe_reset(&h->probe);
     }
-    h->may_be_too_old |= x->t->error == ERR_PARAM || x->t->error == ERR_NOT_FOUND;
+    if (*x->t->code)
+        http_note_refusal(h, x->t->error);
     if (h->authority)
         verdict = judge_invitation(h, x, code, verdict);
     wait = verdict == VERDICT_AGAIN && !x->t->is_optional ? next_wait(h, x) : -1;
@@ -486,6 +487,8 @@ void http_free(struct http *h)
 }
 
 const char *http_url(const struct http *h) { return h->urls[h->current]; }
+
+void http_note_refusal(struct http *h, enum err e) { h->may_be_too_old = e == ERR_PARAM || e == ERR_NOT_FOUND; }
 
 bool http_may_be_too_old(const struct http *h) { return h->may_be_too_old; }
 

@@ -127,7 +127,9 @@ int64_t http_limit_wait(struct http *h, int64_t retry_after_ms, const char *reas
 /* Of the gateway that is asked first now. */
 const char *http_url(const struct http *h);
 
-/* Whether a gateway has refused a route or a parameter, as it does with one that it is too old to know. */
+/* Whether the last refusal was of a route or a parameter, which the gateway may be too old to know. The caller notes
+ * that of a line in a batch. */
+void http_note_refusal(struct http *h, enum err e);
 bool http_may_be_too_old(const struct http *h);
 
 /* The header with the key, which is secret; "" without one. */

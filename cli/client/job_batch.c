@@ -71,6 +71,8 @@ static void show(struct job_batch *b, const json_t *answer, int *refused)
         json_array_append(b->missing, json_object_get(answer, "number"));
         return;
     }
+    if (error)
+        http_note_refusal(b->cli->http, err_from_code(text_of(error, "code")));
     if (error && ++*refused <= COMPLAINTS_MAX)
         complain("job %" PRId64 ": %" PRId64 " %s: %s", count_of(answer, "number"), count_of(error, "status"),
                  text_of(error, "code"), text_of(error, "detail"));

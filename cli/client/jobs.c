@@ -354,17 +354,11 @@ static void print_seconds(const char *name, const json_t *seconds)
         printf("%-10s %.3f s\n", name, json_number_value(seconds));
 }
 
-/* A gateway of before version 0.2 tells neither errors nor how many losses there may be. */
 static void print_attempts(const json_t *record)
 {
-    long long attempt = count_of(record, "attempt"), errors_max = count_of(record, "max_attempts");
-    long long losses = count_of(record, "losses");
-
-    if (json_object_get(record, "errors"))
-        printf("%-10s %lld (errors %lld of %lld, losses %lld of %lld)\n", "attempt", attempt,
-               (long long)count_of(record, "errors"), errors_max, losses, (long long)count_of(record, "max_losses"));
-    else
-        printf("%-10s %lld of %lld, lost %lld times\n", "attempt", attempt, errors_max, losses);
+    printf("%-10s %lld (errors %lld of %lld, losses %lld of %lld)\n", "attempt", (long long)count_of(record, "attempt"),
+           (long long)count_of(record, "errors"), (long long)count_of(record, "max_attempts"),
+           (long long)count_of(record, "losses"), (long long)count_of(record, "max_losses"));
 }
 
 /* "error after 0.4 s, exit code 3, 12.1 s of CPU"; then what the program printed last, if shows_output. */

@@ -91,3 +91,14 @@ def test_a_refusal_names_the_version_of_an_older_fleet(gateway, version, is_olde
         client.job(MISSING)
     for said in str(getattr(raised.value, "__notes__", "")), Client(url).run("ls", status=REFUSED).stderr:
         assert (f"fleet has Millrace {version}" in said) == is_older
+
+
+def test_so_does_the_refusal_of_a_line_in_a_batch(gateway, tmp_path):  # noqa: F811
+    url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", "0.5.0"
+    line = {"number": 1, "error": {"status": 400, "code": "bad-parameter", "detail": "no such parameter"}}
+    gateway.answers = [lambda call: (call.body(), call.send(200, json.dumps(line) + "\n", "application/x-ndjson"))] * 2
+    with millrace.Client(url) as client:
+        (refused,) = client.submit_lines([{"kind": "spin"}])
+    (tmp_path / "jobs").write_text('{"kind": "spin"}\n')
+    for said in refused.__notes__[0], Client(url).run("submit", "--jobs", tmp_path / "jobs", status=REFUSED).stderr:
+        assert "fleet has Millrace 0.5.0" in said

@@ -80,7 +80,7 @@ def _archive_name() -> str:
 
 def _version() -> str:
     found = re.search(r'^__version__ = "(.+)"$', Path(PACKAGE, "_version.py").read_text(encoding="utf-8"), re.MULTILINE)
-    assert found, f"{PACKAGE}/__init__.py names no version"
+    assert found, f"{PACKAGE}/_version.py names no version"
     return found[1]
 
 

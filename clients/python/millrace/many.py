@@ -61,6 +61,8 @@ def submit_many(gateways: Gateways, path: str, jobs: Iterable[Mapping[str, Any]]
                     gateways.wait_for_limit(answer["error"].get("retry_after"), refused)
                     stop, limit = start + taken, taken + JOBS_MIN
                     break
+                if refused:
+                    gateways.explain(refused)
                 yield refused or answer
                 number += 1
             start = stop

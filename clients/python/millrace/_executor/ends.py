@@ -76,7 +76,7 @@ class Ends:
                 query = f"follow=1&inline={INLINE_BYTES}&from={self.cursor.position}"
                 self._client.receive(f"/groups/{self.cursor.group.id}/results?{query}", self)
             except Refused as refused:
-                if refused.subject != "group":  # Redis has lost the group; a worker recreates it with its next job
+                if refused.status != 404:  # Redis has lost the group; a worker recreates it with its next job
                     raise
             self.stopped.wait(PAUSE_SECONDS)
         self._client.close()  # the stream's connection has returned to the pool

@@ -17,8 +17,7 @@ from email.message import Message
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
-from .._version import __version__
-from ..errors import TEXTS_LIMIT, GatewayAway, Refused, add_note, refusal
+from ..errors import TEXTS_LIMIT, GatewayAway, Refused, refusal
 from .connections import Connections, Lost, NotSent, OtherUser, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries, raise_if_abandoned
@@ -28,7 +27,6 @@ from .silence import Unanswered
 
 OVER_LIMIT = 429
 AGAIN = (502, 503, 504)
-UNKNOWN = "bad-parameter", "not-found"  # also for a parameter or route that a gateway is too old to know
 NOTICE_SECONDS = 60  # minimum interval between warnings about a 429
 CONNECT_SECONDS, CONNECT_SOON_SECONDS = 10, 3  # the shorter one applies if there are several gateways
 RETRY_AFTER_MAX_SECONDS = 86400
@@ -128,6 +126,10 @@ class Gateways:
             logging.getLogger("millrace").warning("millrace waits: %s", refused.detail)
         time.sleep(retry_after or 1)
 
+    def explain(self, refused: Refused) -> None:
+        """For the refusal of a line in a batch."""
+        self._probes[self._current].explain(refused)
+
     def keyed_digest(self, data: bytes) -> str:
         """Returns an HMAC with the bearer key, from which others cannot guess the secrets in data."""
         return hmac.new(self._access.key.encode(), data, "sha256").hexdigest()
@@ -161,9 +163,7 @@ class Attempt:
         if self._access.is_invited and refused.subject == "bearer":
             raise Refused(refused.status, refused.code, "the invitation was revoked or is suspended; ask the fleet's "
                           "owner for a new one.", refused.subject)
-        if refused.code in UNKNOWN and not refused.subject and (version := self._probe.older_version):
-            add_note(refused, f"The fleet has Millrace {version}, and this client {__version__}. If the request needs "
-                              "a newer feature, upgrade the fleet.")
+        self._probe.explain(refused)
         if answer.status not in AGAIN or refused.code == "store-unsafe":  # which lasts until a person acts
             raise refused
         return Failure(GatewayAway(str(refused)), _retry_after(answer.headers))

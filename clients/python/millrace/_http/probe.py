@@ -6,7 +6,6 @@ Only a second request can tell them apart.
 """
 from __future__ import annotations
 
-import functools
 import json
 import math
 import re
@@ -14,11 +13,14 @@ import time
 from contextlib import suppress
 
 from .._version import __version__
+from ..errors import Refused, add_note
 from .connections import Connections, Lost, Request, read
 from .silence import TICK_SECONDS
 
 SILENT_SECONDS = 2  # before each probe
 ANSWER_SECONDS = 2.5  # for its answer; the sum stays below 5 s
+VERSION_SECONDS = 60  # for so long the gateway's version is not asked again
+UNKNOWN = "bad-parameter", "not-found"  # also for a parameter or route that a gateway is too old to know
 NO_ANSWER, NO_REDIS = "does not answer", "cannot reach its Redis"
 USER_AGENT = {"User-Agent": f"millrace-python/{__version__}"}
 
@@ -30,6 +32,7 @@ class Probe:
         self._gateway = gateway
         self._next = -math.inf
         self._finding: str | None = None
+        self._version, self._version_until = __version__, -math.inf
 
     def find_outage(self) -> str | None:
         """Returns NO_ANSWER, NO_REDIS or None."""
@@ -39,13 +42,17 @@ class Probe:
             self._next = time.monotonic() + SILENT_SECONDS - TICK_SECONDS / 2
         return self._finding
 
-    @functools.cached_property
-    def older_version(self) -> str | None:
-        """The gateway's version, if it is older than this package."""
-        with suppress(Lost, ValueError, LookupError, TypeError):
-            version: str = json.loads(self._get("/healthz"))["version"]
-            return version if _numbers(version) < _numbers(__version__) else None
-        return None
+    def explain(self, refused: Refused) -> None:
+        """Adds a note if the gateway is older than this package."""
+        if refused.code not in UNKNOWN or refused.subject:
+            return
+        if time.monotonic() >= self._version_until:
+            self._version_until = time.monotonic() + VERSION_SECONDS
+            with suppress(Lost, ValueError, LookupError, TypeError):
+                self._version = str(json.loads(self._get("/healthz"))["version"])
+        if _numbers(self._version) < _numbers(__version__):
+            add_note(refused, f"The fleet has Millrace {self._version}, and this client {__version__}. If the request "
+                              "needs a newer feature, upgrade the fleet.")
 
     def _ask(self) -> str | None:
         """Other errors are ignored: a stopping gateway still answers its requests, and a proxy may hide /readyz."""

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import closing
 from typing import TYPE_CHECKING, Any
 
-from ..errors import MillraceError, Refused, add_note
+from ..errors import Refused, add_note
 from ..progress import Progress
 from . import split
 from .data_archive import DataArchive

@@ -20,7 +20,7 @@ from typing import Any
 from .._http.body import Body
 from .._warn import warn
 from ..client import Client
-from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, WrongPython, add_note
+from ..errors import GatewayAway, JobCancelled, JobFailed, MillraceError, WrongPython, add_note
 from ..job import Job
 from ..progress import Progress
 from .program import PACKAGE

@@ -7,7 +7,7 @@ import re
 import urllib.parse
 
 import pytest
-from cli import AWAY, JOB, LOCAL, REFUSED, USAGE, Client
+from cli import AWAY, JOB, LOCAL, USAGE, Client
 from harness import IS_SANITIZED
 from map_runs import outputs
 from map_stand_in import MAP, Gateway
