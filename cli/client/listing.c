@@ -8,6 +8,7 @@
 #include "cli/query.h"
 #include "cli/table.h"
 #include "common/sys/quote.h"
+#include "common/str.h"
 #include "common/text.h"
 
 #define PAGE_MAX 1000        /* objects in one answer */
@@ -114,8 +115,13 @@ void cell_command(const json_t *value, struct buf *out)
     const json_t *params = json_object_get(value, "params");
     bool          is_program = !strcmp(text_of(value, "kind"), "run") && json_object_get(params, "arg");
     const char   *note = is_program ? text_of(params, "name") : "";
+    const json_t *options = json_object_get(params, "process") ? params : value; /* a schedule has them in params */
     struct buf    text = {0};
 
+    if (starts_with(text_of(options, "process"), "spawn-")) { /* all spawned calls have the same command line */
+        buf_text(out, text_of(options, "label"));
+        return;
+    }
     if (is_program)
         put_arguments(params, &text);
     else

@@ -117,7 +117,7 @@ const struct verb verb_ls = {
     .text =
         "COMMAND is the command line of a program, or the parameters of another kind; then the name of the input or\n"
         "the label in parentheses. The middle of a long one is left out. --json prints whole records, one a line.\n"
-        "KIND is run/NAME for a job in a pool other than the default.\n",
+        "A spawned Python call shows only its label. KIND is run/NAME for a job in a pool other than the default.\n",
     .options = options,
     .run = run,
 };

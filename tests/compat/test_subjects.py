@@ -98,7 +98,7 @@ def test_so_does_the_refusal_of_a_line_in_a_batch(gateway, tmp_path):  # noqa: F
     line = {"number": 1, "error": {"status": 400, "code": "bad-parameter", "detail": "no such parameter"}}
     gateway.answers = [lambda call: (call.body(), call.send(200, json.dumps(line) + "\n", "application/x-ndjson"))] * 2
     with millrace.Client(url) as client:
-        (refused,) = client.submit_lines([{"kind": "spin"}])
+        (refused,) = client.submit_lines([{"kind": "spin"}], None)
     (tmp_path / "jobs").write_text('{"kind": "spin"}\n')
     for said in refused.__notes__[0], Client(url).run("submit", "--jobs", tmp_path / "jobs", status=REFUSED).stderr:
         assert "fleet has Millrace 0.5.0" in said

@@ -10,6 +10,7 @@ import time
 import pytest
 from spawners import connect, executor, fleet, run, start  # noqa: F401 (fixtures)
 
+from cli import Client
 from harness import eventually
 from python_client import millrace
 
@@ -153,11 +154,13 @@ def test_a_program_that_is_out_of_time_gets_sigterm(executor, trap):
 
 
 @pytest.mark.not_core
-def test_a_schedule_runs_the_function_of_the_last_deployment(executor):
+def test_a_schedule_runs_the_function_of_the_last_deployment(fleet, executor):
     client = executor._session.client
     (id,) = {executor.options(zone="Europe/Berlin").schedule("nightly", "@yearly", pow, 2, power) for power in (3, 4)}
     job = client.call("POST", f"/schedules/{id}/run").json()["id"]
     assert executor.call(job).result(120) == 16
+    command = Client(fleet.gateways[0].url, MILLRACE_API_KEY="ann-1")
+    assert all(" pow " in command.out(*words) + " " for words in (["ls", "--limit", "1"], ["schedule", "ls"]))
     assert eventually(lambda: client.call("DELETE", f"/schedules/{id}").json()["name"]) == "nightly"
 
 
