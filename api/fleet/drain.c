@@ -70,10 +70,10 @@ static void answer_unknown_host(const struct drain *d)
 static void answer_draining(const struct drain *d)
 {
     struct request *r = d->request;
-    json_t         *answer = json_pack("{ss sO s[] ss*}", "host", request_segment(r), "draining", d->draining,
-                                       "unsupported", "warning", d->is_in_pod ? IN_POD : NULL);
-    char           *text = json_dumps(answer, JSON_COMPACT);
-    struct buf      body = {0};
+    json_t    *answer = json_pack("{ss sO s[] ss*}", "host", request_segment(r), "draining", d->draining, "unsupported",
+                                  "warning", d->is_in_pod ? IN_POD : NULL);
+    char      *text = json_dumps(answer, JSON_COMPACT);
+    struct buf body = {0};
 
     log_event(EVENT_HOST_DRAINED, LOG_TEXT("host", request_segment(r)),
               LOG_INT("workers", (int64_t)json_array_size(d->draining)), LOG_BY(r));

@@ -49,9 +49,9 @@ struct sent_program {
     bool            collects;             /* the jobs do, so the files get times */
     char            id[SHA256_HEX_BYTES]; /* of the files; "": none were sent */
 
-    struct file_list files;      /* what was sent */
-    char           **data;       /* owned: the values of the parameter `data`, for strings_free; or NULL */
-    bool             had_data;   /* an earlier run had, so even a dry run needs the gateway's limits for equal ids */
+    struct file_list files;    /* what was sent */
+    char           **data;     /* owned: the values of the parameter `data`, for strings_free; or NULL */
+    bool             had_data; /* an earlier run had, so even a dry run needs the gateway's limits for equal ids */
 
     struct lacks lacks;     /* that were found so far */
     char       **inherited; /* owned: the parameters of inherit.h, for strings_free; or NULL */

@@ -22,9 +22,9 @@ static const struct option options[] = {
 enum absence { EXITED, SILENT, SILENT_WITH_LEASE };
 
 struct awaited {
-    json_t *ids;            /* owned; a worker is removed when it is done */
-    int64_t listed_ms;      /* when one of them was last listed */
-    bool    until_exit;     /* otherwise until they take no more jobs */
+    json_t *ids;        /* owned; a worker is removed when it is done */
+    int64_t listed_ms;  /* when one of them was last listed */
+    bool    until_exit; /* otherwise until they take no more jobs */
 };
 
 /* Removes the workers whose beat shows that they are done. Returns whether another one is listed. */

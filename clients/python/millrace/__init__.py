@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Python client of Millrace. docs/guide/python.md is the manual, and README.md describes the modules."""
-from ._version import __version__ as __version__
+from ._version import __version__  # noqa: F401 (users read it)
 from .client import Client
 from .current import current_call
 from .errors import (DiffersFromLocal, GatewayAway, JobCancelled, JobFailed, MillraceError, Refused, ResultInBucket,

@@ -2,7 +2,6 @@
 """A worker leaves when it is idle or its host is drained."""
 
 import contextlib
-import json
 import socket
 import time
 
