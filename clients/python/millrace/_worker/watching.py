@@ -127,9 +127,11 @@ class Watcher:
         return sorted(self._kept_missing)
 
     def _has_made(self, path: str, who: int) -> bool:
-        """Programs look for a folder before they make it, and libraries for a file before they write it."""
+        """Programs look for a folder before they make it, and libraries for a file before they write it. A file in a
+        read-only folder has come from outside, while the program waited for it."""
         path = os.path.join(self.folder, path)
-        return who != BY_LIBRARY and _is_readable(path) and (who == FOR_PROGRAM or os.path.isdir(path))
+        return who != BY_LIBRARY and _is_readable(path) and (
+            who == FOR_PROGRAM or os.path.isdir(path) or not os.access(os.path.dirname(path), os.W_OK))
 
     def stamps(self, *, has_caches: bool) -> dict[str, Stamp]:
         """Returns all names below the working directory, except large data."""
