@@ -237,7 +237,7 @@ def test_nothing_that_is_told_reaches_the_terminal_as_a_command(gateway, client)
 def test_ls_follows_the_pages_up_to_its_limit(gateway, client):
     def page(*numbers, next=None):
         return says(200, {"jobs": [{"id": f"job-{n}", "kind": "spin", "state": "failed", "created": "then",
-                                    "error": {"code": "lost", "detail": ""}} for n in numbers], "next": next})
+                                    "error": {"code": "lost", "cause": "lost"}} for n in numbers], "next": next})
 
     gateway.answers = [page(1, 2, next="c d"), page(3)]
     lines = client.out("ls", "--state", "failed", "--kind", "spin", "--group", "g&h", "--limit", "3").splitlines()

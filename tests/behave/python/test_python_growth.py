@@ -179,7 +179,7 @@ def test_calls_wait_for_the_first_worker_of_their_pool(fleet, client, monkeypatc
         recwarn.clear()
         executor.map(abs, [-2], name="waits", detach=True)
         with pytest.warns(UserWarning, match="the pool 'arm'"):
-            plain._slots.check_group(client.find_group("waits"))
+            plain._session.slots.check_group(client.find_group("waits"))
         pool_fleet.start_worker(fleet, "arm", MILLRACE_SLOTS=3)
         assert (future.result(), client.job(future.job).record["pool"]) == (1, "arm")
         eventually(lambda: executor.slots() == 3)

@@ -79,11 +79,11 @@ def test_a_call_runs_the_imported_extension_after_a_deployment(run):
 import sysconfig
 def deploy(rate):
     source = f'''#include <Python.h>
-        static PyObject *rate(PyObject *, PyObject *) {{ return PyLong_FromLong({rate}); }}
+        static PyObject *rate(PyObject *self, PyObject *none) {{ return PyLong_FromLong({rate}); }}
         static PyMethodDef methods[] = {{{{"rate", rate, METH_NOARGS}}, {{}}}};
-        static PyModuleDef module = {{PyModuleDef_HEAD_INIT, "fast", nullptr, -1, methods}};
+        static PyModuleDef module = {{PyModuleDef_HEAD_INIT, "fast", NULL, -1, methods}};
         PyMODINIT_FUNC PyInit_fast() {{ return PyModule_Create(&module); }}'''
-    subprocess.run(["cc", "-std=c23", "-shared", "-fPIC", "-I", sysconfig.get_path("include"), "-xc", "-", "-o", "new"],
+    subprocess.run(["cc", "-shared", "-fPIC", "-I", sysconfig.get_path("include"), "-xc", "-", "-o", "new"],
                    input=source, text=True, check=True)
     os.replace("new", "shop/fast.so")
 write({"shop/__init__.py": "from . import fast\\ndef rate(): return fast.rate()"})

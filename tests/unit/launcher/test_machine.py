@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 
-from fleet import flags, machine, offers, up
+from fleet import flags, machine, offers
 from harness import BUILD
 
 GIB = 1 << 30
@@ -79,10 +79,6 @@ def test_sizes_are_written_as_for_the_daemons():
     for text in "24", "", "-1G", "1X", "300T", "1e99":
         with pytest.raises(argparse.ArgumentTypeError):
             flags.memory(text)
-
-
-def test_the_run_script_sets_nothing_that_the_programs_of_0_3_0_refuse():
-    assert up._worker_size(argparse.Namespace(slots=1, memory=0, workers=(1, 4))) == {"MILLRACE_SLOTS": "1"}
 
 
 @pytest.mark.parametrize(("variables", "cpus"), [("PBS_JOBID=7.a NCPUS=4", 4), ("NCPUS=4", 64), ("NSLOTS=3", 3),

@@ -153,7 +153,7 @@ def test_page_requests_only_urls_under_the_prefix(site, prefix, browser):
     base, picture = site + prefix, io.BytesIO()
     Image.new("RGB", (8, 8)).save(picture, "png")
     job = call("POST", f"{base}/jobs/image?ops=gray", data=picture.getvalue()).json()["id"]
-    call("POST", f"{base}/schedules", json=SCHEDULE)
+    call("POST", f"{base}/schedules", json=SCHEDULE | {"name": prefix})  # one of the same name would keep its pause
     browser.open("about:blank")
     browser.requests.clear()
     sign_in(browser, base)

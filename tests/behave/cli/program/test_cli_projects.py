@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 from builds import PYTHON, UV, needs_uv, wheel
-from cli import JOB, LOCAL, OK, Client
+from cli import JOB, LOCAL, OK, USAGE, Client
 
 from harness import eventually
 from python_client import millrace
@@ -327,4 +327,4 @@ def test_both_clients_name_the_files_of_a_virtual_environment_that_stay_here(use
     user.uv("venv")
     assert user.run(".venv") == ("", "")
     user.write({".venv/nltk_data/words": ""})
-    assert user.run(".venv")[1].count("nltk_data") == user.warnings_of_executor(".venv").count("nltk_data") == 1
+    assert user.run(".venv", status=USAGE)[1].count("nltk_data") == user.warnings_of_executor(".venv").count("nltk_data") == 1
