@@ -327,4 +327,5 @@ def test_both_clients_name_the_files_of_a_virtual_environment_that_stay_here(use
     user.uv("venv")
     assert user.run(".venv") == ("", "")
     user.write({".venv/nltk_data/words": ""})
-    assert user.run(".venv", status=USAGE)[1].count("nltk_data") == user.warnings_of_executor(".venv").count("nltk_data") == 1
+    _, refusal = user.run(".venv", status=USAGE)
+    assert refusal.count("nltk_data") == user.warnings_of_executor(".venv").count("nltk_data") == 1
