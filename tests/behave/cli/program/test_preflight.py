@@ -280,6 +280,7 @@ def test_jobs_have_the_zone_and_locale_of_the_client(client, tmp_path):
 def test_a_locale_that_the_worker_lacks_fails_only_what_depends_on_it(client, tmp_path):
     shutil.copytree("/usr/lib/locale/C.utf8", tmp_path / "locales/xx_XX.UTF-8")
     client.env.update(LOCPATH=str(tmp_path / "locales"), LC_ALL="xx_XX.UTF-8")
+    client.env["LSAN_OPTIONS"] = "detect_leaks=0"  # newlocale() of glibc leaks its copy of LOCPATH
     ended = client.run("run", "--", "bash", "-c", "perl -e 'print $ENV{LC_ALL}'", input="")
     assert (ended.stdout, ended.stderr) == ("C.UTF-8", "")
     assert "lacks the locale of LC_ALL=xx_XX" in client.run("run", "--", "sort", input="b\na\n", status=JOB).stderr
