@@ -28,8 +28,9 @@ BUILD = ROOT / "build" / "release"
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "millrace" / "lint"
 PAGE = ROOT / "api" / "page"
 CHART_TEMPLATES = ROOT / "deploy" / "helm" / "millrace" / "templates"
+LUA_MODULES = ROOT / "common" / "store" / "lua" / "lib"
 OLD = ROOT / "tools" / "lint_old.txt"
-SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell", ".yaml": "YAML", ".yml": "YAML"}
+SUFFIXES = {".c": "C", ".h": "C", ".py": "Python", ".sh": "shell", ".yaml": "YAML", ".yml": "YAML", ".lua": "Lua"}
 SHEBANG = re.compile(r"#!.*\b(?:(python3)|(?:ba|da)?sh)\b")
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
 LOCATION = re.compile(r"(.+?):\d+:")
@@ -180,6 +181,15 @@ def by_compiler(words: list[str], files: list[Path]) -> Iterator[Command]:
         yield Command([*compiler(source), *words, shown(source)], partial(source_content, source))
 
 
+def with_lua_library(words: list[str], files: list[Path]) -> Iterator[Command]:
+    """In the function library, a file sees the other modules and the names of lib.lua (common/store/embed.cmake)."""
+    declared = re.findall(r"^local (?:function )?([\w, ]*\w)", (LUA_MODULES / "lib.lua").read_text(), re.MULTILINE)
+    names = [*", ".join(declared).split(", "), *sorted(path.stem for path in LUA_MODULES.glob("*.lua"))]
+    names.remove("this_call")  # files may write to it
+    if files:
+        yield Command([*words, *map(shown, files), "--read-globals", *names])
+
+
 def whole_page(words: list[str], files: list[Path]) -> Iterator[Command]:
     """One command for all scripts of the page, because they import each other."""
     if files:
@@ -227,6 +237,7 @@ CHECKS: list[tuple[str, Callable[[list[str], list[Path]], Iterator[Command]], li
         "mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs", "--follow-imports=silent",
         "--disable-error-code=import", "--enable-incomplete-feature=Unpack", "--scripts-are-modules",
         f"--cache-dir={CACHE}/mypy"]),
+    ("Lua", with_lua_library, ["luacheck", "--formatter=plain", "--config=common/store/lua/.luacheckrc"]),
     ("page", whole_page, [f"{ROOT}/tools/lint_page.sh"]),
     ("YAML", at_once, ["yamllint", "--format=parsable", "-d", "{extends: relaxed, rules: {line-length: disable}}"]),
 ]

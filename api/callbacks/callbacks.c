@@ -3,9 +3,9 @@
  *
  *   take due callbacks -> read the record -> check the receiver's pause -> queue by host -> POST -> record outcome
  *
- * The script that ends a job or group queues its callback (lua/lib/rare.lua). Any gateway reserves it for a minute, and
- * retries for a day until the response is 2xx. If a gateway dies after the POST, another one repeats it with the same
- * Millrace-Delivery header.
+ * The script that ends a job or group queues its callback (lua/lib/job_results.lua). Any gateway reserves it for a
+ * minute, and retries for a day until the response is 2xx. If a gateway dies after the POST, another one repeats it
+ * with the same Millrace-Delivery header.
  *
  * A 429 or 503 with Retry-After pauses one sender's callbacks to that host, on all gateways. The pause is per sender,
  * because a host may serve many, and one of them must not stall the others.

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* attempts.c - the record's field `tries` lists the attempts that ended without a result, the newest first (record_try
- * in common/store/lua/lib/rare.lua). A running, completed or cancelled attempt is derived from the record's other
- * fields, so a job that simply completes stores nothing extra. */
+ * in common/store/lua/lib/attempt_records.lua). A running, completed or cancelled attempt is derived from the record's
+ * other fields, so a job that simply completes stores nothing extra. */
 #include "api/reply/attempts.h"
 
 #include <inttypes.h>

@@ -1,20 +1,21 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* boot.c - before anything else on a connection: log in, look at the server,
- * load the scripts, learn the epoch, replay the ring unless a replay has ended in this epoch.
+ * load the function library, learn the epoch, replay the ring unless a replay has ended in this epoch.
  *
- *   AUTH, SELECT, INFO, guard.c, SCRIPT EXISTS --answers--> SCRIPT LOAD ..., boot.lua --epoch--> replay --> up
+ *   AUTH, SELECT, INFO, guard.c --answer--> boot.lua --epoch--> replay --> up
+ *                                           | ^
+ *                                           '-'  FUNCTION LOAD, if the server lacks it
  */
 #include <limits.h>
-#include <malloc.h>
-#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "common/log.h"
 #include "common/store/internal.h"
+#include "common/str.h"
+
+#define LACKS_RIGHTS "NOPERM this Redis user lacks rights that jobs need: ACL SETUSER its-name"
 
 /* True when the reply is good; else the connection has been given up. */
 static bool accepted(struct store *s, const redisReply *r)
@@ -178,7 +179,6 @@ static void on_booted(redisAsyncContext *ac, void *reply, void *data)
     }
     strcpy(s->epoch_text, r->str);
     s->epoch = epoch;
-    malloc_trim(0); /* the commands that loaded the scripts leave gaps in the heap */
     if (epoch == s->replayed_epoch) {
         store_set_up(s);
         return;
@@ -190,12 +190,6 @@ static void on_booted(redisAsyncContext *ac, void *reply, void *data)
                   LOG_INT("replayed", s->replaying));
     if (!s->replaying)
         boot_replayed(s);
-}
-
-void boot_load_for_replay(struct store *s, enum script script)
-{
-    redisAsyncCommand(link_context(s->link), on_check, s, "SCRIPT LOAD %s%s", SCRIPT_REPLAY_SHEBANG,
-                      strchr(scripts[script].text, '\n'));
 }
 
 void boot_replayed(struct store *s)
@@ -216,10 +210,56 @@ static void on_maker(redisAsyncContext *ac, void *reply, void *data)
         store_lose(s, "it follows nobody, and is not the primary whose epoch it has");
 }
 
+static bool is_error(const redisReply *r, const char *start)
+{
+    return r && r->type == REDIS_REPLY_ERROR && starts_with(r->str, start);
+}
+
+/* Redis's own refusal names only the first command that is missing. */
+static bool is_allowed(struct store *s, const redisReply *r)
+{
+    if (!s->link || !is_error(r, "NOPERM") || is_error(r, LACKS_RIGHTS))
+        return true;
+    store_lose(s, LACKS_RIGHTS " +fcall +function|load");
+    return false;
+}
+
+static void ask_epoch(struct store *s);
+
+static void on_loaded(redisAsyncContext *, void *reply, void *data)
+{
+    struct store *s = data;
+
+    if (!s->link || !is_allowed(s, reply))
+        return;
+    if (is_error(reply, "OOM"))
+        store_lose(s, "this Redis is full, and cannot load the functions of this release; raise its maxmemory");
+    else if ((is_error(reply, "ERR Library") && strstr(((redisReply *)reply)->str, "exists")) ||
+             accepted(s, reply)) /* another program may have been faster */
+        ask_epoch(s);
+}
+
+static void on_boot_called(redisAsyncContext *ac, void *reply, void *data)
+{
+    struct store *s = data;
+
+    if (s->link && is_error(reply, NO_FUNCTION))
+        redisAsyncCommand(ac, on_loaded, s, "FUNCTION LOAD %s", library_text);
+    else if (is_allowed(s, reply))
+        on_booted(ac, reply, s);
+}
+
 static void ask_epoch(struct store *s)
 {
-    redisAsyncCommand(link_context(s->link), on_maker, s, "GET run_id");
-    redisAsyncCommand(link_context(s->link), on_booted, s, "GET epoch");
+    redisAsyncContext *ac = link_context(s->link);
+
+    store_expect(s);
+    if (s->config.is_replica) {
+        redisAsyncCommand(ac, on_maker, s, "GET run_id");
+        redisAsyncCommand(ac, on_booted, s, "GET epoch");
+    } else {
+        redisAsyncCommand(ac, on_boot_called, s, "FCALL boot_%s 0 %s %s", library_id, s->run_id, s->epoch_text);
+    }
 }
 
 static void on_info(redisAsyncContext *ac, void *reply, void *data)
@@ -244,39 +284,7 @@ static void on_info(redisAsyncContext *ac, void *reply, void *data)
     s->may_evict = false;
     read_fullness(s, r->str);
     wait_read_info(s, r->str);
-}
-
-/* The texts are 7 MB of constants in the program's file, and are rarely needed again. Without this they would stay in
- * the resident set of the process that has loaded them. */
-static void unmap_texts(void)
-{
-    uintptr_t page = (uintptr_t)sysconf(_SC_PAGESIZE), begin = UINTPTR_MAX, end = 0;
-
-    for (int i = 0; i < SCRIPT_COUNT; i++) {
-        begin = MIN(begin, (uintptr_t)scripts[i].text);
-        end = MAX(end, (uintptr_t)scripts[i].text + scripts[i].len);
-    }
-    begin = roundup(begin, page);
-    (void)madvise((void *)begin, (end - begin) / page * page, MADV_DONTNEED);
-}
-
-/* Loads only what is missing, or all if the question was refused. A busy Redis with `appendfsync always` syncs after
- * each piece that it reads of these megabytes, so on a slow disk every reconnect would take many seconds. */
-static void on_scripts(redisAsyncContext *ac, void *reply, void *data)
-{
-    struct store     *s = data;
-    const redisReply *r = reply;
-
-    if (!r || !s->link)
-        return;
-    for (int i = 0; i < SCRIPT_COUNT; i++)
-        if (r->type != REDIS_REPLY_ARRAY || r->elements != SCRIPT_COUNT || !r->element[i]->integer)
-            redisAsyncCommand(ac, on_check, s, "SCRIPT LOAD %b", scripts[i].text, scripts[i].len);
-    unmap_texts();
-    if (s->config.is_replica)
-        ask_epoch(s);
-    else
-        redisAsyncCommand(ac, on_booted, s, "EVALSHA %s 0 %s %s", scripts[SCRIPT_boot].sha, s->run_id, s->epoch_text);
+    ask_epoch(s);
 }
 
 static void on_checked(redisAsyncContext *ac, void *reply, void *data)
@@ -304,7 +312,6 @@ void boot_check(struct store *s)
 void boot_start(struct store *s)
 {
     redisAsyncContext *ac = link_context(s->link);
-    const char        *exists[2 + SCRIPT_COUNT] = {"SCRIPT", "EXISTS"};
 
     store_expect(s);
     boot_login(ac, &s->url, on_check, s);
@@ -312,9 +319,6 @@ void boot_start(struct store *s)
     redisAsyncCommand(ac, NULL, NULL, "CLIENT SETNAME millrace");
     redisAsyncCommand(ac, on_info, s, "INFO"); /* Redis 6 takes one section at most: ask for all */
     guard_ask(s);
-    for (int i = 0; i < SCRIPT_COUNT; i++)
-        exists[2 + i] = scripts[i].sha;
-    redisAsyncCommandArgv(ac, on_scripts, s, 2 + SCRIPT_COUNT, exists, NULL);
 }
 
 void boot_again(struct store *s)
@@ -323,10 +327,5 @@ void boot_again(struct store *s)
         return;
     s->phase = PHASE_BOOT;
     merge_flush(s);
-    store_expect(s);
-    if (s->config.is_replica)
-        ask_epoch(s);
-    else
-        redisAsyncCommand(link_context(s->link), on_booted, s, "EVAL %b 0 %s %s", scripts[SCRIPT_boot].text,
-                          scripts[SCRIPT_boot].len, s->run_id, s->epoch_text);
+    ask_epoch(s);
 }

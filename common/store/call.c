@@ -2,7 +2,7 @@
 /* call.c - one script call, from its arguments to its answer.
  *
  * A call keeps its arguments as RESP behind some free room, into which the head
- * (sha, epoch) is written at each sending: a call that met another epoch is
+ * (function, epoch) is written at each sending: a call that met another epoch is
  * sent again with nothing but the head made anew.
  */
 #include <assert.h>
@@ -12,6 +12,14 @@
 #include "common/log.h"
 #include "common/store/internal.h"
 #include "common/str.h"
+
+#define FUNCTION_BYTES 64
+
+const char *const script_names[SCRIPT_COUNT] = {
+#define SCRIPT(name, reader, replay, wait) #name,
+#include "common/store/scripts.def"
+#undef SCRIPT
+};
 
 void call_list_init(struct call_list *list)
 {
@@ -160,7 +168,7 @@ void call_unanswered(struct call *c)
 static bool is_script_error(const char *text)
 {
     static const char *const refusals[] = {"The user executing the script can't", "ACL failure in script",
-                                           "Script killed", "on readonly replica"};
+                                           "Script killed", "on readonly replica", NO_FUNCTION};
 
     for (size_t i = 0; i < sizeof refusals / sizeof *refusals; i++)
         if (strstr(text, refusals[i]))
@@ -218,7 +226,7 @@ static void on_error(struct call *c, const char *text)
         call_unanswered(c);
         return;
     }
-    log_event(EVENT_STORE_SCRIPT_FAILED, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", scripts[c->script].name),
+    log_event(EVENT_STORE_SCRIPT_FAILED, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", script_names[c->script]),
               LOG_TEXT("reason", text));
     call_down(c);
 }
@@ -273,7 +281,7 @@ static void deliver(struct call *c, const redisReply *r)
     bool               is_withheld;
 
     if (!reply_read(c, r, &parts)) {
-        log_event(EVENT_STORE_BAD_ANSWER, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", scripts[c->script].name));
+        log_event(EVENT_STORE_BAD_ANSWER, LOG_TEXT("job_id", c->subject), LOG_TEXT("script", script_names[c->script]));
         call_down(c);
         return;
     }
@@ -313,18 +321,14 @@ void call_answered(struct call *c, const redisReply *r)
         return;
     }
     s->heard_ms = uv_now(s->loop);
-    if (is_word(r, "epoch")) {
+    /* A replica gets the library only from its primary. */
+    if (is_word(r, "epoch") || (is_error(r, NO_FUNCTION) && !s->config.is_replica)) {
         c->may_have_run = false;
         boot_again(s);
         if (is_replay)
             call_free(c);
         else
             call_run(c);
-        return;
-    }
-    if (is_error(r, "NOSCRIPT") && !c->by_text && !is_replay) { /* a replay must keep its order: it starts over */
-        c->by_text = true;
-        call_send(c);
         return;
     }
     is_last = is_replay && s->phase == PHASE_REPLAY && --s->replaying == 0;
@@ -342,43 +346,27 @@ void call_answered(struct call *c, const redisReply *r)
 
 void call_write(struct call *c, redisCallbackFn *fn, void *data)
 {
-    struct store             *s = c->store;
-    const struct script_text *script = &scripts[c->script];
-    struct buf                text = {0};
-    char                      head[CALL_HEAD], *p = head, *start;
-    size_t                    len;
-    int                       status;
+    struct store *s = c->store;
+    char          head[CALL_HEAD], *p = head, *start, name[FUNCTION_BYTES];
+    char         *name_end = stpcpy(stpcpy(name, script_names[c->script]), c->is_replay ? "_replay_" : "_");
+    size_t        len;
+    int           status;
 
+    name_end = stpcpy(name_end, library_id);
     *p++ = '*';
     p = put_int(p, 4 + c->argc);
-    memcpy(p, "\r\n", 2);
-    p += 2;
-    if (c->by_text) {
-        p = put_bytes(p, "EVAL", 4);
-        buf_append(&text, head, (size_t)(p - head));
-        buf_reserve(&text, script->len + 32);
-        text.len = (size_t)(put_bytes(text.data + text.len, script->text, script->len) - text.data);
-        p = head;
-    } else {
-        p = put_bytes(p, "EVALSHA", 7);
-        p = put_bytes(p, c->is_replay ? script->replay_sha : script->sha, 40);
-    }
+    p = stpcpy(p, "\r\n");
+    p = put_bytes(p, "FCALL", 5);
+    p = put_bytes(p, name, (size_t)(name_end - name));
     p = put_bytes(p, "0", 1);
     p = put_bytes(p, s->epoch_text, strlen(s->epoch_text));
     len = (size_t)(p - head);
     start = c->bytes.data + CALL_HEAD - len;
     memcpy(start, head, len);
-    len = c->bytes.len - CALL_HEAD + len;
-    if (c->by_text) {
-        buf_append(&text, start, len);
-        start = text.data;
-        len = text.len;
-    }
     store_expect(s);
-    status = redisAsyncFormattedCommand(link_context(s->link), fn, data, start, len);
+    status = redisAsyncFormattedCommand(link_context(s->link), fn, data, start, c->bytes.len - CALL_HEAD + len);
     assert(status == REDIS_OK); /* a dying connection has no phase that sends */
     (void)status;
-    buf_free(&text);
 }
 
 void call_send(struct call *c)

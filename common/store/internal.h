@@ -13,19 +13,20 @@
 #include "common/buf.h"
 #include "common/net/moved.h"
 #include "common/store/store_gateway.h"
-#include "common/store/store_scripts.h" /* made by embed.cmake: enum script */
 #include "common/store/store_worker.h"
 
-/* ---- the Lua texts, made by embed.cmake -------------------------------- */
+/* ---- the function library, made by embed.cmake ------------------------- */
 
-struct script_text {
-    const char *name;
-    const char *sha;        /* SHA-1 in hex */
-    const char *replay_sha; /* of the text with SCRIPT_REPLAY_SHEBANG as its first line */
-    const char *text;
-    size_t      len;
+enum script {
+#define SCRIPT(name, reader, replay, wait) SCRIPT_##name,
+#include "common/store/scripts.def"
+#undef SCRIPT
+    SCRIPT_COUNT
 };
-extern const struct script_text scripts[SCRIPT_COUNT];
+extern const char *const script_names[SCRIPT_COUNT];
+extern const char        library_id[], library_text[]; /* a script's function is NAME_ID, or NAME_replay_ID */
+
+#define NO_FUNCTION "ERR Function not found"
 
 /* ---- url.c ------------------------------------------------------------- */
 
@@ -68,7 +69,7 @@ const char *secure_write(redisAsyncContext *ac, struct tls *tls, bool *is_blocke
 
 /* ---- call.c: one script call -------------------------------------------- */
 
-#define CALL_HEAD 160 /* room in front of the arguments for what changes: sha, epoch, counts */
+#define CALL_HEAD 160 /* room in front of the arguments for what changes: function, epoch, counts */
 
 enum held_rule { HELD_NEVER, HELD_UNTIL_SENT, HELD_ALWAYS };
 
@@ -83,7 +84,6 @@ struct call {
     struct store *store;
     enum script   script;
     int           argc;    /* arguments behind the epoch */
-    bool          by_text; /* EVAL instead of EVALSHA: the server did not know it */
     bool          is_replay;
     bool          is_last_try; /* Redis was out of memory, and has no fetched results left to give up */
     uint64_t      sent_ms;     /* loop clock */
@@ -210,7 +210,6 @@ struct wait {
     struct call_list calls;    /* answered, in order; a WAIT is in flight if there are any */
     uint64_t         asked_ms; /* loop time of the last INFO */
     bool             has_min_replicas;
-    bool             has_touched; /* the write before the current WAIT has succeeded */
 };
 
 /* info: the text of INFO, with the section replication. */
@@ -329,9 +328,6 @@ void boot_measure(struct store *s);
 /* Of a replica that is up: asks whether it still follows its primary, and gives the connection up if not. */
 void boot_check(struct store *s);
 
-/* Loads the script under its replay_sha. */
-void boot_load_for_replay(struct store *s, enum script script);
-
 /* The last replayed call has its answer. */
 void boot_replayed(struct store *s);
 
@@ -388,7 +384,6 @@ struct store {
     int              replaying;
 
     struct merge         merge;
-    bool                 lacks_report; /* the server did not know that script when merge.c last called it */
     struct held          held;
     struct wait          wait;
     struct guard         guard;

@@ -29,7 +29,7 @@ static bool fits_report(const struct call *c)
 /* first: the first call of the command, which may be c. */
 static bool is_mergeable(const struct call *first, const struct call *c)
 {
-    if (c->by_text || c->is_replay)
+    if (c->is_replay)
         return false;
     if (begins_report(first))
         return fits_report(c);
@@ -51,8 +51,6 @@ static void on_merged_reply(redisAsyncContext *ac, void *reply, void *data)
     size_t             count = first->merged_count;
 
     (void)ac;
-    if (begins_report(first)) /* its calls are repeated one by one, which does not load this script */
-        s->lacks_report = r && r->type == REDIS_REPLY_ERROR && starts_with(r->str, "NOSCRIPT");
     for (size_t i = 0; i < count; i++) {
         if (!s->link || s->phase == PHASE_CLOSED)
             r = NULL;
@@ -64,9 +62,7 @@ static void write_merged(const struct merge *m)
 {
     struct call *c = m->first;
     bool         is_report = begins_report(c);
-    struct call  all = {.store = c->store,
-                        .script = is_report ? SCRIPT_report : c->script,
-                        .by_text = is_report && c->store->lacks_report};
+    struct call  all = {.store = c->store, .script = is_report ? SCRIPT_report : c->script};
 
     buf_reserve(&all.bytes, m->bytes);
     all.bytes.len = CALL_HEAD;
@@ -74,7 +70,7 @@ static void write_merged(const struct merge *m)
     for (size_t i = 0; i < m->count; i++, c = c->next) {
         call_int(&all, c->argc + is_report);
         if (is_report)
-            call_text(&all, scripts[c->script].name);
+            call_text(&all, script_names[c->script]);
         buf_append(&all.bytes, c->bytes.data + CALL_HEAD, c->bytes.len - CALL_HEAD);
         all.argc += c->argc;
     }

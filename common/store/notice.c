@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* notice.c - reads what rare.lua's `notice` and endings.lua pack of a job that has ended.
+/* notice.c - reads what job_results.lua's `notice` and endings.lua pack of a job that has ended.
  *
  * It is MessagePack, which Redis writes in a fourth of the time that Lua takes
  * to write anything else: of each watched job the server pays for it. Strings

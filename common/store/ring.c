@@ -349,17 +349,11 @@ static void say_again(struct store *s, const struct ring_entry *e)
 
 int ring_replay(struct store *s)
 {
-    bool is_loaded[SCRIPT_COUNT] = {0};
-    int  count = 0;
+    int count = 0;
 
     for (struct ring_block *block = s->ring.first; block; block = block->next)
         for (size_t at = block->first; at < block->end; at += entry_bytes(entry_at(block, at)->len)) {
-            const struct ring_entry *e = entry_at(block, at);
-
-            if (!is_loaded[e->script])
-                boot_load_for_replay(s, (enum script)e->script);
-            is_loaded[e->script] = true;
-            say_again(s, e);
+            say_again(s, entry_at(block, at));
             count++;
         }
     return count;

@@ -11,7 +11,7 @@
 #include "common/log.h"
 #include "common/store/internal.h"
 
-#define ENDED "millrace:ended"   /* the id of a watched job, a newline and its record: rare.lua, notice */
+#define ENDED "millrace:ended"   /* the id of a watched job, a newline and its record: job_results.lua */
 #define GROUP "millrace:group"   /* the id of a watched group in which somebody ended */
 #define OUTBOX "millrace:outbox" /* some script has made entries */
 

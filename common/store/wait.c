@@ -154,10 +154,9 @@ static void on_touched(redisAsyncContext *ac, void *reply, void *data)
     if (!r)
         return;
     s->heard_ms = uv_now(s->loop);
-    s->wait.has_touched = r->type == REDIS_REPLY_STRING && strcmp(r->str, "ok") == 0;
-    if (r->type == REDIS_REPLY_ERROR && !starts_with(r->str, "NOSCRIPT"))
+    if (r->type == REDIS_REPLY_ERROR)
         store_lose(s, r->str);
-    else if (r->type != REDIS_REPLY_ERROR && !s->wait.has_touched)
+    else if (r->type != REDIS_REPLY_STRING || strcmp(r->str, "ok") != 0)
         store_lose(s, "it lost data before a replica had confirmed it");
 }
 
@@ -166,8 +165,6 @@ bool wait_is_forbidden(const char *error)
 {
     return starts_with(error, "NOPERM") || (starts_with(error, "ERR ") && !strstr(error, "replica"));
 }
-
-static void send_wait(struct store *s, bool by_text);
 
 static void on_waited(redisAsyncContext *ac, void *reply, void *data)
 {
@@ -183,17 +180,15 @@ static void on_waited(redisAsyncContext *ac, void *reply, void *data)
         store_lose(s, r->str);
     } else if (!is_error && r->integer < 1) {
         store_lose(s, "no replica confirmed a write within 2.5 s; check the replicas and their network");
-    } else if (!s->wait.has_touched) {
-        send_wait(s, true);
-    } else {
+    } else if (s->link) { /* else the write before has failed */
         guard_on_wait(s, is_error);
         release(s, true);
     }
 }
 
-static void send_wait(struct store *s, bool by_text)
+static void send_wait(struct store *s)
 {
-    struct call touch = {.store = s, .script = SCRIPT_touch, .by_text = by_text};
+    struct call touch = {.store = s, .script = SCRIPT_touch};
 
     merge_flush(s); /* so that this WAIT covers those calls too */
     buf_reserve(&touch.bytes, CALL_HEAD);
@@ -211,7 +206,7 @@ bool wait_keep(struct call *c, const redisReply *r, const struct store_reply *re
     if (!s->wait.calls.first) {
         if (c->wait_need == WAIT_NONE)
             return false;
-        send_wait(s, false);
+        send_wait(s);
     }
     c->answer = copy_reply(r);
     call_list_add(&s->wait.calls, c);

@@ -41,7 +41,7 @@ LIMITS = (
     Limit("redis account:ID keys", "keys", 4),  # a run may touch two days and two months
     Limit("redis account:ID members", "members", 4 * (len(SENDERS) + 1)),
     Limit("redis (job|out):ID:released .*", "seconds", HOUR),  # groups.lua, needs.lua
-    Limit("redis jobs:round keys", "keys", 1),  # rare.lua: a cursor that comes and goes
+    Limit("redis jobs:round keys", "keys", 1),  # job_lists.lua: a cursor that comes and goes
     Limit("redis said-kept:.* members", "span", UNFETCHED_SECONDS * 1000),  # output_archive.lua
     Limit("redis schedule:changes members", "span", DAY * 1_000_000),  # schedule.lua
     Limit("redis work:offers members", "span", HOUR * 1000),  # offer.lua

@@ -121,11 +121,17 @@ def of_redis(fleet: AgedFleet) -> Sizes:
     return sizes
 
 
+# All libraries share one Lua, which is not that of EVAL.
+LUA_BYTES = """#!lua name=sizes
+redis.register_function('lua_bytes', function() collectgarbage() return collectgarbage('count') * 1024 end)"""
+
+
 def of_redis_memory(fleet: AgedFleet) -> Sizes:
     """`allocated` leaves out the keys, which have their own limits. `lua` is what the scripts hold, without garbage.
     `overhead` is by how much the RSS exceeds the most that Redis has ever had allocated."""
     store = fleet.redis
-    lua = store.eval("collectgarbage() return collectgarbage('count') * 1024", 0)
+    store.execute_command("FUNCTION", "LOAD", "REPLACE", LUA_BYTES)
+    lua = store.execute_command("FCALL", "lua_bytes", 0)
     in_keys = sum(store.memory_usage(key, samples=0) or 0 for key in set(store.scan_iter(count=1000)))
     memory = store.info("memory")
     return Sizes({"redis all allocated": memory["used_memory"] - in_keys, "redis all lua": lua,

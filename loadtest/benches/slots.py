@@ -29,7 +29,7 @@ WORKERS_PER_CPU = 150  # when more start jobs at once, Redis gets so little CPU 
 ROUTES = ("scaling", "stats", "metrics")
 REQUESTS = 10  # of each route
 WAIT_SECONDS = 600
-SCRIPTS = "cmdstat_evalsha:calls"
+SCRIPTS = "cmdstat_fcall:calls"
 COMMANDS = {"sleep": {"argv": ["/bin/sleep", "{seconds}"], "parameters": {"seconds": {"pattern": "[0-9]+"}},
                       "timeout_s": 7200}}
 

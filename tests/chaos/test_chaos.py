@@ -65,8 +65,8 @@ BUGS = {
         (("common/store/wait.c", "&& !c->store->config.is_relaxed;", "&& c->store->config.is_relaxed;"),)),
     "removal-not-remembered": Bug(
         "store-killed", "removals", r"returned after its removal\t",
-        (("common/store/lua/lib/rare.lua", "removed().add(kind, ids, scores, is_deleted)", "removed()"),
-         ("common/store/lua/lib/removed.lua", "'forgotten') == 1\n        end", "'forgotten') == 2\n        end"))),
+        (("common/store/lua/lib/job_lists.lua", "removed.add(kind, ids, scores, is_deleted)", ""),
+         ("common/store/lua/lib/removed.lua", "'forgotten') == 1\n    end", "'forgotten') == 2\n    end"))),
     "outbox-not-relayed": Bug(
         "none", "tiles,followed", r"messages stay in the outbox\t",
         (("api/queue/relay.c", "if (r->ticker.is_closed ||", "if (!r->ticker.is_closed ||"),)),

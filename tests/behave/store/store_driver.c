@@ -374,10 +374,10 @@ static void store__a_server_without_the_scripts_learns_them(void **state)
     struct bench *b = started(state);
     struct msg   *m;
 
-    cli(b, "SCRIPT FLUSH");
+    cli(b, "FUNCTION FLUSH");
     m = pending_msg(b);
     assert_int_equal(state_of(b, m), JOB_PENDING);
-    cli(b, "SCRIPT FLUSH");
+    cli(b, "FUNCTION FLUSH");
     cli(b, "FLUSHALL");
     assert_int_equal(state_of(b, m), JOB_PENDING);
     msg_free(m);

@@ -65,7 +65,7 @@ def test_a_client_is_answered_when_the_replica_has_all_earlier_writes(pair, flee
         assert pair.replicas[0].client.hget(f"job:{job}", "state") == "pending"
     ask("DELETE", f"/jobs/{job}", 202)
     ask("DELETE", f"/jobs/{job}", 409)
-    pair.primary.client.script_flush()
+    pair.primary.client.function_flush()
     ask("POST", f"/jobs/{job}/retry", 409)
     group = ask("POST", "/groups", 201)["id"]
     ask("POST", f"/groups/{group}/close", 200)
@@ -169,7 +169,7 @@ def test_relaxed_programs_wait_for_no_replica(pair, fleet):
 
 @pytest.mark.not_core
 def test_a_user_that_may_neither_wait_nor_read_the_settings_is_logged_once_and_works(pair, fleet):
-    pair.primary.client.execute_command("ACL SETUSER fleet -wait -script|exists")
+    pair.primary.client.execute_command("ACL SETUSER fleet -wait")
     gateway, worker = fleet.start_gateway(), fleet.start_worker()
     for _ in range(2):
         job = fleet.submit_hash(b"x")

@@ -14,7 +14,7 @@ import redis
 from harness import BUILD, eventually
 from proxy import Proxy
 from replica import REPLAY_BEGINS, Replica
-from store_scripts import script_text
+from store_scripts import as_resp, function_of, load_library, refusing
 
 RING_SECONDS = 5
 
@@ -23,8 +23,9 @@ RING_SECONDS = 5
 def link(servers):
     """A proxy to Redis behind which an idle program keeps its ring, however slow the test is: writable.lua still
     reports a new epoch and refusals, but fails instead of returning ok."""
-    text, load = script_text("writable"), servers.store().script_load
-    real, failing = (load(each).encode() for each in (text, text.removesuffix("return 'ok'\n") + "error('held')"))
+    variant = "a replaced primary.\nreturn 'ok'", "a replaced primary.\nerror('held')"
+    load_library(servers.store(), *variant)
+    real, failing = function_of("writable").encode(), function_of("writable", *variant).encode()
     with contextlib.closing(Proxy(servers.redis_port)) as proxy:
         proxy.edit_request = lambda data: data.replace(real, failing)
         yield proxy
@@ -76,12 +77,12 @@ def await_state(fleet, jobs, state):
 
 
 def call_about(job):
-    """Matches a script call that names the job; its group is the script's SHA-1."""
-    return re.compile(rb"EVALSHA\r\n\$40\r\n(\w{40})(?=(?:(?!EVALSHA).)*" + job.encode() + b")", re.DOTALL)
+    """Matches a script call that names the job; its group is the function's name."""
+    return re.compile(rb"FCALL\r\n(\$\d+\r\n\w+\r\n)(?=(?:(?!FCALL).)*" + job.encode() + b")", re.DOTALL)
 
 
 def intercept(link, job, action):
-    """Calls action before the next call about the job reaches Redis. If it returns a SHA-1, that script runs instead.
+    """Calls action before the next call about the job reaches Redis. If it returns a name, that function runs instead.
     Returns a list that is empty until then."""
     seen, pattern, earlier_edit = [], call_about(job), link.edit_request
 
@@ -89,16 +90,16 @@ def intercept(link, job, action):
         data = earlier_edit(data)
         if seen or not (call := pattern.search(data)):
             return data
-        sha = action()
+        name = action()
         seen.append(call)
-        return data[:call.start(1)] + sha.encode() + data[call.end(1):] if isinstance(sha, str) else data
+        return data[:call.start(1)] + as_resp(name) + data[call.end(1):] if isinstance(name, str) else data
     link.edit_request = edit
     return seen
 
 
 def answer_with(store, error):
     """An action for intercept."""
-    return lambda: store.script_load(f"return redis.error_reply([[{error}]])")
+    return lambda: refusing(store, error)
 
 
 def test_a_planned_failover_loses_no_accepted_job(servers, link, linked, fleet, tmp_path):
@@ -162,7 +163,7 @@ def test_the_audit_names_the_time_of_writes_that_a_failover_has_lost(servers, li
 
 
 REFUSALS = ("NOREPLICAS x", "MISCONF x", "BUSY x", "READONLY x", "MASTERDOWN x", "LOADING x", "NOAUTH x", "NOPERM x",
-            "REDIRECT x", "UNBLOCKED x", "MOVED x", "CLUSTERDOWN x", "NEWCODE x", "OOM x", "NOSCRIPT x",
+            "REDIRECT x", "UNBLOCKED x", "MOVED x", "CLUSTERDOWN x", "NEWCODE x", "OOM x",
             "ERR ACL failure in script: x", "ERR The user executing the script can't x", "ERR Script killed by user",
             "ERR Can not run script with write flag on readonly replica")
 

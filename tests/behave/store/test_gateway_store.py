@@ -6,21 +6,12 @@ import os
 import pathlib
 import time
 
-import psutil
 import pytest
 
 from harness import IS_SANITIZED, eventually, refused
 from queue_tools import begin_calls, purge
 from blob_calls import BYTES, JOB, files, get, put
 from group_calls import Group
-
-
-@pytest.mark.not_core
-@pytest.mark.skipif(IS_SANITIZED, reason="sanitizers take memory of their own")
-def test_the_gateway_that_loads_the_scripts_does_not_keep_them_resident(fleet, servers):
-    servers.store().script_flush()
-    first, second = (psutil.Process(fleet.start_gateway().pid) for _ in range(2))
-    assert first.memory_info().rss < second.memory_info().rss + (2 << 20)
 
 
 def test_without_the_store_a_submit_returns_503_and_leaves_no_blob(fleet, servers):
@@ -126,7 +117,7 @@ def test_a_stopping_gateway_answers_requests_that_wait_for_an_audit(servers, fle
     store.config_resetstat()
     calls = begin_calls(fleet, ("GET", "/audit"), ("GET", "/audit"))
     # The audit reads the counters twice, the jobs and the oldest job. Then it waits before its second check.
-    eventually(lambda: store.info("commandstats").get("cmdstat_evalsha", {}).get("calls", 0) >= 8 and lost)
+    eventually(lambda: store.info("commandstats").get("cmdstat_fcall", {}).get("calls", 0) >= 8 and lost)
     gateway.sigterm()
     codes = sorted(call.getresponse().status for call in calls)
     assert codes in ([200, 503], [503, 503]) and gateway.wait(15) == 0

@@ -17,7 +17,7 @@ from harness import eventually, refused
 from output_jobs import write_commands
 from proxy import Proxy
 from replica import Replica
-from store_scripts import script_text
+from store_scripts import SCRIPTS, as_resp, function_of, refusing
 
 ENQUEUE = "/enqueue?iterations=1"
 LINES = json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "1-3"}) + "\n"
@@ -41,15 +41,15 @@ class Outage:
 
     def begin_at(self, script, is_run):
         """At the next call of the script. is_run: Redis gets that call, and only its answer is lost."""
-        sha = hashlib.sha1(script_text(script).encode()).hexdigest().encode()
+        name = as_resp(function_of(script))
 
         def edit(data):
-            if sha not in data:
+            if name not in data:
                 return data
             self.link.edit_request, self.link.refusing = lambda data: data, True
             if is_run:
                 with socket.create_connection(("127.0.0.1", self.link.target)) as server:
-                    server.sendall(data[data.rindex(b"*", 0, data.index(sha)):])
+                    server.sendall(data[data.rindex(b"*", 0, data.index(name)):])
                     server.recv(1)
             raise ConnectionResetError
         self.link.edit_request = edit
@@ -313,10 +313,11 @@ def test_after_a_failover_requests_wait_for_the_replays_of_other_programs(server
         outage.await_held(1)
         replica.promote()
         new = redis.Redis(port=replica.port)
-        new.pipeline().eval(script_text("boot"), 0, new.info()["run_id"]).persist("settling").execute()  # no time limit
+        boot = SCRIPTS["boot"].read_text()
+        new.pipeline().eval(boot, 0, new.info()["run_id"]).persist("settling").execute()  # no time limit
         outage.link.target = replica.port
         outage.end()
-        eventually(lambda: new.info("commandstats").get("cmdstat_evalsha", {"calls": 0})["calls"] > 100, deadline=30)
+        eventually(lambda: new.info("commandstats").get("cmdstat_fcall", {"calls": 0})["calls"] > 100, deadline=30)
         assert not read.done()
         programs[late].sigcont()
         assert read.result().json().get("value") == hashlib.sha512(b"x").hexdigest()
@@ -347,9 +348,8 @@ def test_a_submit_outlasts_a_redis_that_is_silent(servers, fleet, outage):
 def test_a_cancel_that_redis_has_refused_is_sent_again(servers, fleet, outage):
     outage.start_gateway()
     job = fleet.submit_hash(b"x")
-    load = servers.store().script_load
-    real, refusing = load(script_text("cancel")).encode(), load("return redis.error_reply('NOREPLICAS x')").encode()
-    outage.link.edit_request = lambda data: data.replace(real, refusing)
+    real, other = as_resp(function_of("cancel")), as_resp(refusing(servers.store(), "NOREPLICAS x"))
+    outage.link.edit_request = lambda data: data.replace(real, other)
     cancel = outage.send("DELETE", f"/jobs/{job}")
     eventually(lambda: outage.gateway.events("store-down"))
     outage.link.edit_request = lambda data: data

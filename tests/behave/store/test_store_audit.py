@@ -109,5 +109,5 @@ def test_a_running_program_reports_an_empty_redis_that_a_new_program_reached_fir
     store.r.flushall()
     store.boot()
     assert walk(store)[1]["gaps"] == []
-    store.r.evalsha(store.shas["boot"], 0, store.run_id, known)
+    store.call("boot", known, epoch=store.run_id)
     assert walk(store)[1]["gaps"] == [[0, int(store.epoch) // 1000]]

@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from store_scripts import (  # noqa: F401  (some are fixtures)
-    DAY, KIND, LEASE, LUA, SCRIPTS, Job, Store, expire_lease, make_pending, pending, server, store)
+    DAY, KIND, LEASE, LUA, SCRIPTS, Job, Store, expire_lease, make_pending, pending, run_script, server, store)
 
 # ---- epoch -------------------------------------------------------------------
 
@@ -802,7 +802,7 @@ def test_the_end_of_a_watched_job_is_told_with_what_get_would_answer(store, resu
     else:
         store.finish(store.leased(job), result)
     told = unpacked(store, heard.get_message(timeout=5)["data"][37:])
-    asked = store.r.evalsha(store.shas["get"], 0, store.epoch, job.id, 1, 1)
+    asked = run_script(store.r, "get", store.epoch, job.id, 1, 1)
     assert told[0].decode() == store.epoch
     assert told[1:] == (asked[1:2] if result and len(result) > 4096 else asked[1:])
     heard.close()

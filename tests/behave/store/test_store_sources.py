@@ -5,10 +5,9 @@ import re
 import subprocess
 
 import pytest
-from store_scripts import LUA, declared
+from store_scripts import LUA
 
 FILES = sorted(LUA.glob("*/*.lua"))
-LIBRARIES = {path.stem for path in LUA.glob("lib/*.lua")} - {"lib"}
 
 
 def code_of(path):
@@ -17,13 +16,6 @@ def code_of(path):
 
 def test_file_names_are_unique_across_folders():
     assert len({path.stem for path in FILES}) == len(FILES)
-
-
-@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
-def test_a_file_declares_exactly_the_libraries_that_it_calls(path):
-    """A missing library is nil, but only when its branch runs. A needless one costs Redis memory and CPU."""
-    called = set(re.findall(r"(?<![\w.])(\w+)[(.]", code_of(path))) & LIBRARIES
-    assert declared(path) == sorted(called - {path.stem})
 
 
 @pytest.mark.parametrize("path", [path for path in FILES if path.stem != "transition"], ids=lambda path: path.stem)

@@ -9,7 +9,7 @@ import pytest
 from pool_fleet import accepted, completed_in, key_line, start_worker
 from queue_tools import queue_length
 from run_jobs import KEY, PYTHON
-from store_scripts import script_text
+from store_scripts import run_script
 
 from harness import BUILD, DELAYS, DUE_QUEUES, eventually, refused
 
@@ -59,7 +59,7 @@ def offer(fleet, name, python=None, machine="x86_64", **more):
     entry = {"python": python, "versions": json.dumps({"python": python}), "platform": json.dumps({"machine": machine})}
     text = json.dumps({"kinds": {"run": True}, "machine": machine, "entries": {"environment python3": entry}, **more})
     store = fleet.servers.store()
-    return json.loads(store.eval(script_text("offer"), 0, store.get("epoch"), name, text if python else "")[1])
+    return json.loads(run_script(store, "offer", store.get("epoch"), name, text if python else "")[1])
 
 
 def described(fleet, key="one", **query):

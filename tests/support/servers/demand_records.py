@@ -4,13 +4,17 @@
 import itertools
 import json
 
-from store_scripts import KIND, script_text
+from store_scripts import KIND, function_of, load_library
 
 NOW = 1_800_000_000_000
 RUNNING, COMPLETED = 10 ** 13, 10 ** 13
 HORIZON = 240
 BUILTIN = ["matrix", "hash", "spin", "image"]
 OLD = 200  # seconds: before the arrivals that count
+
+# A variant of the library whose last argument is the time.
+GIVEN_TIME = ("this_call = {epoch = arguments[1]}", """local ms = table.remove(arguments) + 0
+    this_call = {epoch = arguments[1], is_clock_stopped = true, ms = ms, us = ms * 1000}""")
 
 
 class Records:
@@ -62,10 +66,8 @@ class Records:
             self.r.zadd(key, {"w": 2**50})
 
     def run(self, script, *arguments):
-        text = script_text(script)
-        assert text.count("call('TIME')") == 1
-        text = text.replace("call('TIME')", f"{{{self.now // 1000}, {self.now % 1000 * 1000}}}")
-        return self.r.eval(text, 0, "1", *arguments)
+        load_library(self.r, *GIVEN_TIME)
+        return self.r.execute_command("FCALL", function_of(script, *GIVEN_TIME), 0, "1", *arguments, self.now)
 
     def demand(self, ready=0, horizon=HORIZON, declared_slots=0, in_pod=False):
         size = {"size": {"slots": declared_slots}} if declared_slots else {}

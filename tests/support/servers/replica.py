@@ -7,8 +7,7 @@ import redis
 from harness import Program, Running, eventually, free_port
 from proxy import Proxy
 
-# Only in a replay does a call follow directly on the text of a script. The exception, boot.lua, starts with no epoch.
-REPLAY_BEGINS = re.compile(rb"\n\r\n\*\d+\r\n\$7\r\nEVALSHA\r\n\$40\r\n\w+\r\n\$1\r\n0\r\n\$16\r")
+REPLAY_BEGINS = re.compile(rb"FCALL\r\n\$\d+\r\n\w+_replay_")
 
 
 class Replica(Running):

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The store's Lua scripts as Python functions, on a Redis of their own.
 
-The scripts are put together as the program does it (common/store/embed.cmake).
+The function library is that of the build, so build after you have changed a script.
 After every test the books must balance: accepted = the sum of all states. A
 test file imports the fixtures server, store, pending and group from here.
 """
@@ -18,6 +18,8 @@ import uuid
 
 import pytest
 import redis
+
+from harness import BUILD
 
 LUA = pathlib.Path(__file__).resolve().parents[3] / "common" / "store" / "lua"
 KIND = "hash"
@@ -36,37 +38,43 @@ end
 return cjson.encode(records)"""
 
 
-def declared(path, keyword="uses"):
-    """The names in the file's line `-- uses:`, or `-- runs:`."""
-    return "".join(re.findall(rf"^-- {keyword}: (.*)", path.read_text(), re.MULTILINE)).split()
-
-
 @functools.cache
-def script_text(name):
-    text = SCRIPTS[name].read_text()
-    if name == "boot":
-        return text
-    runs = declared(SCRIPTS[name], "runs")
-    used = list({library for script in (name, *runs) for library in declared(SCRIPTS[script])})
-    for library in used:  # grows
-        used += [other for other in declared(LUA / "lib" / f"{library}.lua") if other not in used]
-    libraries = "".join((LUA / "lib" / f"{library}.lua").read_text() for library in ("lib", *sorted(used)))
-    inner = "".join(f"{script} = function(ARGV)\n--{SCRIPTS[script].read_text()}end,\n" for script in runs)
-    return text.replace("\n", "\n" + libraries + (inner and f"local scripts = {{\n{inner}}}\n"), 1)
+def library(old="", new=""):
+    """Returns the id and the text of the library, or of a variant in which `new` replaces `old`."""
+    text = pathlib.Path(BUILD, "common/store/library.lua").read_text()
+    own = re.match(r"#!lua name=millrace_(\w+)", text)[1]
+    if not old:
+        return own, text
+    assert text.count(old) == 1
+    other = hashlib.sha256((own + old + new).encode()).hexdigest()[:len(own)]
+    return other, text.replace(own, other).replace(old, new)
 
 
-@functools.cache
-def script_sha(name):
-    return hashlib.sha1(script_text(name).encode()).hexdigest()
+def load_library(client, *variant):
+    """Loads it unless the server has it."""
+    own, text = library(*variant)
+    if not client.execute_command("FUNCTION", "LIST", "LIBRARYNAME", f"millrace_{own}"):
+        client.execute_command("FUNCTION", "LOAD", "REPLACE", text)
 
 
-def load_scripts(client):
-    """Loads the scripts that the server lacks, and returns the SHA-1 of each script by name."""
-    shas = {name: script_sha(name) for name in SCRIPTS}
-    for name, is_loaded in zip(shas, client.script_exists(*shas.values())):
-        if not is_loaded:
-            client.script_load(script_text(name))
-    return shas
+def function_of(script, *variant):
+    return f"{script}_{library(*variant)[0]}"
+
+
+def run_script(client, script, *arguments):
+    return client.execute_command("FCALL", function_of(script), 0, *arguments)
+
+
+def refusing(client, error):
+    """Returns the name of a function that answers with this error."""
+    name = "refusing_" + hashlib.sha256(error.encode()).hexdigest()[:8]
+    client.execute_command("FUNCTION", "LOAD", "REPLACE", f"#!lua name={name}\nredis.register_function("
+                           f"'{name}', function() return redis.error_reply([[{error}]]) end)")
+    return name
+
+
+def as_resp(word):
+    return f"${len(word)}\r\n{word}\r\n".encode()
 
 
 def decoded(reply):
@@ -141,12 +149,12 @@ class Store:
 
     def __init__(self, client):
         self.r = client
-        self.shas = load_scripts(client)
+        load_library(client)
         self.run_id = "first-run"
         self.boot()
 
     def boot(self):
-        self.epoch = self.r.evalsha(self.shas["boot"], 0, self.run_id).decode()
+        self.epoch = run_script(self.r, "boot", self.run_id).decode()
         return self.epoch
 
     def new_epoch(self):
@@ -170,7 +178,7 @@ class Store:
             self.r.restore(key, ttl, dump)
 
     def call(self, name, *arguments, epoch=None):
-        return decoded(self.r.evalsha(self.shas[name], 0, epoch or self.epoch, *arguments))
+        return decoded(run_script(self.r, name, epoch or self.epoch, *arguments))
 
     def now(self):
         seconds, micros = self.r.time()

@@ -41,6 +41,7 @@ int same(int n)
     "bad.sh": "#!/bin/sh\necho $1\n",
     "script": "#!/bin/bash\ncd $1\n",
     "bad.py": "import os\n\n\ndef untyped(n):\n    return n\n",
+    "bad.lua": "return is_end(misspelt)\n",
     "bad.yaml": "one: 1\none: 2\n",
 }
 
@@ -72,6 +73,7 @@ def bad(tmp_path_factory):
 @pytest.mark.parametrize("place, rule", [
     ("bad.h:1:", "-Wconversion"),
     ("bad.c:4:", "clang-format"),
+    ("bad.lua:1:", "misspelt"),
     ("bad.c:6:", "arrayIndexOutOfBounds"),
     ("bad.c:11:", "misc-redundant-expression"),
     ("bad.sh:2:", "SC2086"),

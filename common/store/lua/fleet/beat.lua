@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census
 -- beat(epoch, name, json, samples, slots, bundles, profile, busy): a worker's heartbeat. samples: JSON
 -- [[name, bucket, n], ..]. slots: JSON, its running jobs. bundles: the kinds whose bundles it reads, space-separated;
 -- KIND=BYTES states the largest bundle that it takes.
@@ -25,7 +24,7 @@ call('ZADD', 'workers', now, ARGV[2])
 if call('HGET', 'work:census:entries', ARGV[2]) == ARGV[8] .. ARGV[7] then
     call('ZADD', 'work:census:seen', now, ARGV[2]) -- loading the library costs as much as three commands
 else
-    census().note(ARGV[2], now, ARGV[7], ARGV[8])
+    census.note(ARGV[2], now, ARGV[7], ARGV[8])
 end
 if call('EXISTS', 'settling') == 0 then -- settled.lua waits for the workers of the previous epoch
     call('ZREMRANGEBYSCORE', 'workers', '-inf', string.format('%d', now - BEAT_MS))

@@ -3,7 +3,7 @@
 -- boot(run_id, known): returns the epoch of this data set in this Redis process. Every client calls it first on a
 -- connection. known: the caller's last epoch, or ''.
 -- A new process may have lost the last seconds of data, and an empty one has lost everything: both start a new epoch.
--- This script runs without lib.lua, which checks the epoch.
+-- Only this script is called without the epoch.
 --
 -- Redis does not roll back a script that fails on a missing permission. So a user that lacks any permission of the
 -- scripts is refused here, with the ACL rules to add.

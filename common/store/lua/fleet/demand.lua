@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: builtin census dead_nodes lengths stale supply
 -- demand(epoch, horizon, queues): how many slots each work queue needs. docs/reference/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
@@ -81,8 +80,8 @@ end
 local function read_job(k, id)
     local r = call('HMGET', 'job:' .. id, 'estimate', 'history', 'cores', 'memory', 'sender', 'group', 'created',
                    'owner', 'total', 'parent', 'params0', 'errors', 'alone')
-    local job = {seconds = lengths().expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
-                 slots = supply().slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
+    local job = {seconds = lengths.expected(r[1], r[2]), class = r[2] or '', sender = r[5] or '', owner = r[8],
+                 slots = supply.slots_on(k.worker, r[3], r[4]), created = tonumber(r[7]) or 0,
                  total = tonumber(r[9]), is_tile = r[10], is_alone = r[13]}
     job.slots = job.is_alone and math.max(job.slots, tonumber(k.worker.slots) or 1) or job.slots
     job.padding = padding_of(k, job.slots)
@@ -200,7 +199,7 @@ local function read_running(k)
         local job = read_job(k, id)
         job.id, job.weight, job.elapsed = id, weight, (now - (score - RUNNING)) / 1000
         if job.is_alone and job.owner then -- its worker may be smaller than the others
-            job.slots = census().profile_of((string.gsub(job.owner, '%-%d+$', ''))).slots or job.slots
+            job.slots = census.profile_of((string.gsub(job.owner, '%-%d+$', ''))).slots or job.slots
         end
         per_owner[job.owner or id] = (per_owner[job.owner or id] or 0) + 1
         table.insert(jobs, job)
@@ -216,7 +215,7 @@ end
 local function find_factors(running)
     local ratios, factors = {}, {}
     for _, job in ipairs(running) do
-        if job.seconds and not job.total and not builtin().runs_on_resident(job) then
+        if job.seconds and not job.total and not builtin.runs_on_resident(job) then
             ratios[job.class] = ratios[job.class] or {}
             table.insert(ratios[job.class], job.elapsed * job.share / math.max(job.seconds, OVERHEAD_S))
         end
@@ -377,7 +376,7 @@ end
 -- passes on. The addition is bounded, because new workers may have the same fault. While the blob directory hangs for
 -- the gateway too, they would have it.
 local function replace_broken(queue, k, d)
-    local broken = d.running + d.waiting > 0 and not k.blobs_hang and supply().broken_slots(queue, k.kind) or 0
+    local broken = d.running + d.waiting > 0 and not k.blobs_hang and supply.broken_slots(queue, k.kind) or 0
     if broken > 0 then
         d.replaced = math.min(broken, math.max(d.slots, REPLACED_WORKERS * (tonumber(k.worker.slots) or 1)))
         d.slots = d.slots + d.replaced
@@ -401,10 +400,10 @@ local function demand_of(queue, k)
     k.all, k.by_sender, k.worker, k.too_large, k.factors = {}, {}, k.size or {}, 0, {}
     k.pace = tonumber(pace[1] or 0) > 0 and tonumber(pace[2] or 0) > 0 and pace[2] / pace[1] or nil
     k.small_seconds = k.pace and k.pace <= SMALL_S and k.pace or SMALL_USUAL_S
-    k.stale = stale().among(queue, k.ready, now)
+    k.stale = stale.among(queue, k.ready, now)
     sums_of(k, '')
     if k.ready > 0 or call('EXISTS', k.index) == 1 then
-        k.worker = k.size or supply().worker_of(queue)
+        k.worker = k.size or supply.worker_of(queue)
         add_running_jobs(k)
         if not k.is_paused then
             add_waiting_jobs(k)
@@ -436,7 +435,7 @@ end
 -- Returns them as one queue. demands: of each queue.
 local function merge_builtin(queues, demands)
     local kinds, has_jobs = {}, false
-    for i, name in ipairs(supply().BUILTIN) do
+    for i, name in ipairs(supply.BUILTIN) do
         kinds[i], has_jobs = queues[name], has_jobs or queues[name].jobs
     end
     for _, kind in ipairs(kinds) do
@@ -444,10 +443,10 @@ local function merge_builtin(queues, demands)
             add_ended_arrivals(kind)
         end
     end
-    local k = builtin().merge(kinds, sums_of)
+    local k = builtin.merge(kinds, sums_of)
     k.ready, k.blobs_hang, k.in_pod = kinds[1].ready, kinds[1].blobs_hang, kinds[1].in_pod
     k.stale, k.is_active, k.is_paused, k.soonest = 0, false, true, horizon
-    for _, name in ipairs(supply().BUILTIN) do
+    for _, name in ipairs(supply.BUILTIN) do
         local d = demands[name]
         k.stale, k.soonest = k.stale + (d.stale or 0), math.min(k.soonest, d.within_seconds)
         k.is_active, k.is_paused = k.is_active or d.standby, k.is_paused and d.paused
@@ -458,11 +457,11 @@ end
 -- The sum is rounded once, and one slot stands by for all kinds.
 local function demand_of_builtin(k)
     local d = add_up(k)
-    k.worker = d.slots > 0 and supply().worker_of('builtin') or {}
+    k.worker = d.slots > 0 and supply.worker_of('builtin') or {}
     if d.slots == 0 and (k.is_active or k.stale > 0) then
         d.slots, d.standby, d.stale = 1, k.is_active, not k.is_active and k.stale or nil
     end
-    d.resident = builtin().provided(k, d.slots)
+    d.resident = builtin.provided(k, d.slots)
     d.slots = d.slots - d.resident
     if d.slots > 0 then
         replace_broken('builtin', k, d)

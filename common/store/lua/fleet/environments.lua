@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: offers
 -- environments(epoch[, pool]): returns ok, then pairs of a name and JSON. For each known environment of the pool:
 --   NAME, NAME/platform   the versions and the platform that most live workers have, else those of the last report
 --   NAME/variants         an array of all that live workers have
@@ -8,8 +7,8 @@
 -- And "in place": true, if a live worker of the pool runs such jobs.
 local RECONNECT_MS, RESTART_MS = 8000, 30000
 local now, pool = clock(), ARGV[2] ~= '' and ARGV[2] or nil
-local all, since = offers().of_pool(offers().all(now), pool), tonumber(call('GET', 'work:offered-since')) or now
-local found, fields = {}, call('HGETALL', offers().environments_key(pool))
+local all, since = offers.of_pool(offers.all(now), pool), tonumber(call('GET', 'work:offered-since')) or now
+local found, fields = {}, call('HGETALL', offers.environments_key(pool))
 for i = 1, #fields, 2 do
     found[fields[i]] = fields[i + 1]
 end
@@ -28,7 +27,7 @@ local function is_settling(name)
     return is_live.probing or now - since < RECONNECT_MS
 end
 
-for name, variants in pairs(offers().variants(all)) do
+for name, variants in pairs(offers.variants(all)) do
     found[name .. '/settling'] = tostring(is_settling(name))
     found[name], found[name .. '/platform'] = variants[1].versions, variants[1].platform
     for i, variant in ipairs(variants) do

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census rare
 -- history_append(epoch[, want]): records the fleet's state once per interval; all gateways call it, and the first one
 -- writes. Returns ok, the ms until the interval ends, and the current text if it was written or `want` is 1, else ''.
 --
@@ -29,7 +28,7 @@ end
 local function kind_text(kind)
     local function live(from, to)
         local count = 0
-        for _, queue in ipairs(rare().queues(kind)) do
+        for _, queue in ipairs(work_queues.all(kind)) do
             count = count + call('ZCOUNT', 'ix:' .. queue, from, to)
         end
         return count
@@ -42,7 +41,7 @@ local function kind_text(kind)
 end
 
 local function fleet()
-    local text = string.format('%.0f %.0f %.0f', census().totals())
+    local text = string.format('%.0f %.0f %.0f', census.totals())
     for _, field in ipairs(call('HKEYS', 'count')) do
         local kind = string.match(field, '^accepted:(.*)$')
         text = text .. (kind and kind_text(kind) or '')

@@ -1,11 +1,10 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- job_owners(epoch, name): what is known of workers apart from their beats, which expire while a worker is paused or
 -- cut off. Returns ok and JSON. `owners` maps each worker with a job in progress to whether one of its leases is valid.
 -- `is_marked`: the worker `name` was asked to drain, and has not called leave.lua. `has_beat`: it is listed.
 local now, owners = clock(), {}
-for _, queue in ipairs(rare().queues()) do
+for _, queue in ipairs(work_queues.all()) do
     for _, id in ipairs(call('ZRANGEBYSCORE', 'ix:' .. queue, RUNNING, '(' .. WAITING)) do
         local slot, lease = unpack(call('HMGET', 'job:' .. id, 'owner', 'lease'))
         local worker = slot and string.match(slot, '^(.+)%-%d+$')

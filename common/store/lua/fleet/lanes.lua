@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: slots_used
 -- lanes - assigns each sender's jobs to one of a kind's queues, and tracks the slot time that each lane has used. This
 -- affects only fairness, never correctness: the data may be lost at any time. Each pool has lanes of its own: `kind`
 -- is then the name of its work queue. Only the slot limits count across pools.

@@ -1,37 +1,36 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: offers
 -- offer(epoch, name, offer): a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
 -- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have. Pools differ
 -- on purpose, so across pools only the commands are compared.
 local KEPT_MS = 3600000 -- unfit.lua asks when a fitting worker was last seen
 local SHARED_MS = 100 -- equal workers that report within this time get the same answer
 local name, text, now = ARGV[2], ARGV[3], (clock())
-local key = offers().key(text)
+local key = offers.key(text)
 local is_known, cache = call('ZSCORE', key, name), string.gsub(key, 'offer', 'lacks')
 if not is_known then
-    offers().withdraw(name)
+    offers.withdraw(name)
 end
 if text == '' then
     return {'ok', '[]'}
 end
 call('ZADD', key, string.format('%d', now), name)
-call('PEXPIRE', key, string.format('%d', offers().LIVE_MS))
+call('PEXPIRE', key, string.format('%d', offers.LIVE_MS))
 local answer = is_known and call('GET', cache)
 if answer then
     return {'ok', answer}
 end
-call('ZREMRANGEBYSCORE', key, '-inf', now - offers().LIVE_MS)
+call('ZREMRANGEBYSCORE', key, '-inf', now - offers.LIVE_MS)
 call('ZADD', 'work:offers', now, text)
 call('ZREMRANGEBYSCORE', 'work:offers', '-inf', now - KEPT_MS)
 call('PEXPIRE', 'work:offers', KEPT_MS)
-call('SET', 'work:offered-since', call('GET', 'work:offered-since') or now, 'PX', offers().LIVE_MS)
+call('SET', 'work:offered-since', call('GET', 'work:offered-since') or now, 'PX', offers.LIVE_MS)
 
-local own, all = cjson.decode(text), offers().all(now)
+local own, all = cjson.decode(text), offers.all(now)
 
 -- The hash is for the time without workers.
-local hash = offers().environments_key(own.pool)
-for environment, variants in pairs(offers().variants(offers().of_pool(all, own.pool))) do
+local hash = offers.environments_key(own.pool)
+for environment, variants in pairs(offers.variants(offers.of_pool(all, own.pool))) do
     call('HSET', hash, environment, variants[1].versions)
     call('HSET', hash, environment .. '/platform', variants[1].platform)
 end

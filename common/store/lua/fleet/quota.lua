@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: evicted eviction needs surplus
 -- quota - counts what senders use of their limits. It is called only for keys that have a limit.
 --
 -- quota(epoch, 'rate', sender, max, window_ms, count): counts requests. Returns ALLOWED LEFT WAIT_MS: how many of them
@@ -60,8 +59,8 @@ end
 local account = 'key:' .. sender
 local has_surplus = call('EXISTS', 'work:unfetched') == 1
 if has_surplus then
-    surplus().review()
-    has_surplus = surplus().first(account) ~= nil
+    surplus.review()
+    has_surplus = surplus.first(account) ~= nil
 end
 local sum = tonumber(call('HGET', sizes, 'sum')) or 0
 
@@ -83,7 +82,7 @@ local function count_end(id, state)
     if r[7] then
         r[2] = string.format('%d', r[7] + ((r[5] or r[8] and not r[4]) and 0 or r[2]))
     end
-    local regular = r[6] and needs().regular_till(id) or math.huge
+    local regular = r[6] and needs.regular_till(id) or math.huge
     if regular > now and (has_result or state == 'failed' and r[3] == '1') then
         resize(id, has_result and r[2] or call('HGET', sizes, id))
         call('ZADD', kept, math.min(regular, now + call('PTTL', 'job:' .. id)), id)
@@ -189,9 +188,9 @@ end
 local function is_eviction_useful(what, bytes)
     local code = exceeded(what, bytes)
     if code then
-        return code == 'b' and bytes <= bytes_max and surplus().has_holder(account)
+        return code == 'b' and bytes <= bytes_max and surplus.has_holder(account)
     end
-    return bytes_max > 0 and sum + surplus().sum(account) + bytes > bytes_max
+    return bytes_max > 0 and sum + surplus.sum(account) + bytes > bytes_max
 end
 
 -- Evicts for an item, and returns why it is still refused, or nil. A job that turns out to be needed again rejoins
@@ -199,7 +198,7 @@ end
 local function make_room(what, bytes)
     while evictions_left > 0 and is_eviction_useful(what, bytes) do
         call('HSET', sizes, 'sum', sum)
-        evictions_left = eviction().free_account(evicted().KEY_BYTES, account) and evictions_left - 1 or 0
+        evictions_left = eviction.free_account(evicted.KEY_BYTES, account) and evictions_left - 1 or 0
         sum = tonumber(call('HGET', sizes, 'sum'))
         checks_left = checks_left - check_kept(math.max(FEW, checks_left))
     end

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rewind
 -- settled(epoch, name): a gateway's heartbeat. Returns later during the first seconds of an epoch, while a gateway or
 -- worker of the previous epoch has sent no heartbeat in this one: it may still have to replay its ring. Otherwise ok.
 local KEPT_MS = 3600000

@@ -1,13 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census copies fetched rare supply
 -- stats(epoch[, detail[, pools]]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
 -- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
 -- pools: JSON, NAME -> slots and slot_memory of a worker, or false, for each declared pool.
 -- The answer's `pools` has the live jobs and the workers of `default`, and of each pool that is declared or in use.
 -- `kinds.run` is their sum, except for `slots`, which is that of `default`. Without pools, no workers are counted.
 -- `reclaimable` is the size of the blobs that reclaim.lua may drop.
-local now, declared, run_queues = clock(), cjson.decode(ARGV[3] or '{}'), rare().queues('run')
+local now, declared, run_queues = clock(), cjson.decode(ARGV[3] or '{}'), work_queues.all('run')
 
 -- Adds the live jobs of a work queue to the counts k, and returns them.
 local function add_live(k, queue)
@@ -53,9 +52,9 @@ for i = 1, #fields, 2 do
 end
 local reported, totals = {}, ''
 if ARGV[2] == 'profiles' then
-    local count, slots, busy_slots, busy = census().totals()
+    local count, slots, busy_slots, busy = census.totals()
     totals = string.format(',"totals":{"count":%d,"busy":%d,"slots":%d,"busy_slots":%d}', count, busy, slots, busy_slots)
-    workers = census().profiles()
+    workers = census.profiles()
 elseif ARGV[2] ~= 'none' then
     reported = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
 end
@@ -70,14 +69,14 @@ local SAMPLE = 128
 local function slots_of(queue, from, to, worker)
     local ids, sum = call('ZRANGEBYSCORE', 'ix:' .. queue, from, '(' .. to, 'LIMIT', 0, SAMPLE), 0
     for _, id in ipairs(ids) do
-        sum = sum + supply().slots_on(worker, unpack(call('HMGET', 'job:' .. id, 'cores', 'memory')))
+        sum = sum + supply.slots_on(worker, unpack(call('HMGET', 'job:' .. id, 'cores', 'memory')))
     end
     return math.ceil(sum * call('ZCOUNT', 'ix:' .. queue, from, '(' .. to) / math.max(#ids, 1))
 end
 
 local function add_slots_wanted(k, queue, size)
     if k and k.pending + k['in-progress'] > 0 then
-        local w = size or supply().worker_of(queue)
+        local w = size or supply.worker_of(queue)
         k.slots = slots_of(queue, RUNNING, WAITING, w) + (k.paused and 0 or slots_of(queue, 0, now + SOON_MS, w))
     end
 end
@@ -93,7 +92,7 @@ local function pool_named(name)
 end
 
 local function add_workers(worker, count)
-    if supply().serves(worker, queue_of('run', worker.pool)) then
+    if supply.serves(worker, queue_of('run', worker.pool)) then
         local pool = pool_named(worker.pool or 'default')
         pool.workers, pool.worker_slots = pool.workers + count, pool.worker_slots + count * (tonumber(worker.slots) or 0)
     end
@@ -107,7 +106,7 @@ if next(declared) or #run_queues > 1 or string.find(workers_json, '"pool":', 1, 
     for name in pairs(declared) do
         pool_named(name)
     end
-    census().each_profile('', add_workers)
+    census.each_profile('', add_workers)
 else
     pools.default = kinds.run or {}
     add_slots_wanted(kinds.run, 'run')
@@ -116,7 +115,7 @@ add_slots_wanted(kinds.command, 'command')
 if kinds.run then
     kinds.run.slots = pools.default.slots
 end
-local reclaimable = fetched().sum('disk') + copies().sum('disk') + (call('HGET', 'work:surplus:bytes', 'disk') or 0)
+local reclaimable = fetched.sum('disk') + copies.sum('disk') + (call('HGET', 'work:surplus:bytes', 'disk') or 0)
 return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
     '},"workers":[' .. workers_json .. '],"beats":' .. cjson.encode(beats) .. totals ..

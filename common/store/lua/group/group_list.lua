@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups
 -- group_list(epoch, limit, score, id[, name]): examines the newest groups after this score in `groups` and id (0 and ''
 -- at first). Returns ok, 1 if there may be more (else 0), score and id of the last group examined, then id and
--- groups().view of up to `limit` groups that have not expired, and have this name if one is given. Listing does not
+-- groups.view of up to `limit` groups that have not expired, and have this name if one is given. Listing does not
 -- extend a group's TTL.
 --
 -- Names have no index, so the groups of older releases are found too.
@@ -31,7 +30,7 @@ for i = 1, #entries, 2 do
         call('ZREM', 'groups', id)
     elseif not name or its_name == name then
         answer[#answer + 1] = id
-        answer[#answer + 1] = groups().view(id, {'ok'})
+        answer[#answer + 1] = groups.view(id, {'ok'})
     end
 end
 return answer

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups
 -- group_order(epoch, group, cursor, limit, follow): up to `limit` ended members in the order of their submits,
 -- including those whose records have expired. cursor: '' at first, the id of a member to start after, or that of the
 -- last answer. follow 1: skip no member; so nothing is returned while the group can grow, or after a live member.
@@ -12,7 +11,7 @@
 local SORT_STEP, ORDER_MS = 1000, 600000
 local group, cursor, limit, is_following = ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
 local order = 'set-ends:' .. group .. ':order'
-if not groups().state(group) then
+if not groups.state(group) then
     return 'gone'
 end
 
@@ -22,8 +21,8 @@ local function sort_ends()
     local ends, entries = call('XRANGE', 'set-ends:' .. group, '(' .. position .. '-0', '+', 'COUNT', SORT_STEP), {}
     for _, entry in ipairs(ends) do
         local id = entry[2][2]
-        if not groups().is_replaced(group, id) then
-            entries[#entries + 1], entries[#entries + 2] = groups().score_of(id, entry[2][4]), id
+        if not groups.is_replaced(group, id) then
+            entries[#entries + 1], entries[#entries + 2] = groups.score_of(id, entry[2][4]), id
         end
     end
     if #ends > 0 then
@@ -44,11 +43,12 @@ if #cursor == 36 then
     end
     cursor = score .. ' ' .. cursor .. ' 0'
 end
-if is_following and groups().can_grow(group) then
+if is_following and groups.can_grow(group) then
     return {'ok', 'wait', cursor}
 end
-local answer, is_over = {'ok', 'more', ''}, nil
-answer[3], is_over = groups().walk(group, cursor, function(id, state)
+local answer = {'ok', 'more', ''}
+local is_over
+answer[3], is_over = groups.walk(group, cursor, function(id, state)
     if #answer >= 3 + 2 * limit then
         return false
     elseif is_end(state) or state == 'expired' then

@@ -1,11 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups merged needs removed tiles transition
 -- accept(epoch, id, msg_epoch[, born]): counts a job whose message the broker has confirmed, unless a claim was first.
 -- A record that was lost with an older epoch is recreated: a worker may have run the job and acked its message, and
 -- then nothing else would restore it. Calls may be merged.
 local function need_blobs(ids, names)
-    needs().set_all(ids, names, '+inf')
+    needs.set_all(ids, names, '+inf')
 end
 
 local function flush(ids, placed)
@@ -20,10 +19,10 @@ local function accept_unconfirmed(key, id, kind, created, idem, ties, group, pla
         if r[2] or r[3] or r[4] or r[5] then
             return transition.accept(id, kind, created, idem, ties, placed)
         elseif r[1] then
-            share('blobs ' .. r[1], id, need_blobs, r[1])
+            merged.share('blobs ' .. r[1], id, need_blobs, r[1])
         end
     end
-    local ids = share('jobs ' .. queue_of(kind, placed) .. ' ' .. (group or ''), id, flush, placed)
+    local ids = merged.share('jobs ' .. queue_of(kind, placed) .. ' ' .. (group or ''), id, flush, placed)
     ids.batch = ids.batch or transition.batch(kind)
     ids.batch.accept(key, id, created, idem, group)
 end
@@ -36,7 +35,7 @@ local function accept(id, msg_epoch, born)
             return 'gone'
         end
         local b = born and call('EXISTS', key) == 0 and cjson.decode(born) -- a hash without a state marks an ended job
-        if b and not removed().has(id, b) then
+        if b and not removed.has(id, b) then
             transition.recreate(id, b)
         end
     elseif r[1] == 'unconfirmed' then
@@ -44,13 +43,13 @@ local function accept(id, msg_epoch, born)
     elseif r[5] then
         local more = call('HMGET', key, 'partial', 'replaces')
         if born and more[1] then
-            tiles().fill_in(id, born)
+            tiles.fill_in(id, born)
         end
         if more[2] then -- the claim of an older worker has counted the job, but knows no `replaces`
-            groups().mark_replaced(more[2], id)
+            groups.mark_replaced(more[2], id)
         end
     end
     return 'ok'
 end
 
-return merged(accept)
+return merged.serve_all(ARGV, accept)

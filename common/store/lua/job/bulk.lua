@@ -7,7 +7,7 @@
 -- Returns ok, 1 if it has ended (else 0), jobs done, jobs refused, the verb, is_dry, the time if a verb was given, and
 -- why a job has refused a change, if one has, followed by 1 if that is `not_owner`; or gone.
 local HELD_MS = 5000 -- as in tasks.lua
-local id, key = ARGV[2], 'act:' .. ARGV[2]
+local key = 'act:' .. ARGV[2]
 local now = clock()
 if ARGV[4] and call('EXISTS', key) == 0 then
     call('HSET', key, 'verb', ARGV[4], 'filter', ARGV[5], 'dry', ARGV[6], 'jobs', 0, 'refused', 0, 'score',

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members rare removed tiles transition
 -- bundle - accepts or completes all jobs of one bundle (common/job/bundle.h). sent: its publish time, by Redis' clock.
 --
 -- bundle(epoch, 'accept', msg_epoch, sent, kind, sender, id, created, max, born, ..): counts the jobs after the
@@ -57,13 +56,13 @@ end
 
 -- A hash without a state marks a job that has ended.
 local function is_unused(key, id, created)
-    return call('EXISTS', key) == 0 or removed().release_id(id, kind, created)
+    return call('EXISTS', key) == 0 or removed.release_id(id, kind, created)
 end
 
 local function accept(key, id, created, max, born)
     local r = call('HMGET', key, 'state', 'created', 'idem', 'ties', 'group')
     if r[1] and r[2] ~= created and not known then -- a replay may meet an earlier job with this id
-        removed().note_repeat(id, created)
+        removed.note_repeat(id, created)
     end
     if r[1] == 'unconfirmed' and r[4] and r[4] ~= GROUP_ONLY then
         transition.accept(id, kind, r[2], r[3], r[4])
@@ -78,7 +77,7 @@ local function accept(key, id, created, max, born)
             return born == '' and is_young and accept_new(key, id, created, max) or 'g'
         end
         local b = read_born(created, max, born)
-        if not rare().may_be_lost(id, ARGV[3], b) then
+        if not job_records.may_be_lost(id, ARGV[3], b) then
             return 'g'
         end
         transition.recreate(id, b)
@@ -121,7 +120,7 @@ end
 local function finish_alone(key, id, created, max, born, result, verified, wins)
     local job = transition.read(id)
     local state = job.state
-    if not state and not (is_lost and rare().may_be_lost(id, ARGV[3], read_born(created, max, born))) then
+    if not state and not (is_lost and job_records.may_be_lost(id, ARGV[3], read_born(created, max, born))) then
         return 'g'
     end
     if is_end(state) and not (wins and state == 'failed') then
@@ -135,12 +134,12 @@ local function finish_alone(key, id, created, max, born, result, verified, wins)
             return 'g'
         end
     end
-    if job.ties and tiles().is_abandoned(id) then -- its group was cancelled
+    if job.ties and tiles.is_abandoned(id) then -- its group was cancelled
         transition.cancel(job, retention)
         return 'g'
     end
     if job.state == 'retrying' then
-        rare().input_drop(id)
+        kept_inputs.drop(id)
     end
     local attempt = math.max(1, tonumber(call('HGET', key, 'attempt')) or 1)
     transition.complete(job, finished, retention, outcome(result, verified, attempt))
@@ -156,7 +155,7 @@ local function finish_common(key, id, created, max, born, result, verified)
         call('HMGET', key, 'state', 'created', 'watch', 'ties', 'idem', 'group', 'fence')
     local state, group = r[1], r[4] == GROUP_ONLY and r[6]
     if group and is_cancelled[group] == nil then
-        is_cancelled[group] = members().is_cancelled(group)
+        is_cancelled[group] = members.is_cancelled(group)
     end
     if not state and born == '' and is_young and is_unused(key, id, created) then
         batch.complete(key, id, state, created, nil, nil,

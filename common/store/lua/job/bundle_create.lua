@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members rare transition
 -- bundle_create(epoch, kind, sender, id, created, max, idem, digest, group, options, ..): create.lua for the jobs of a
 -- bundle, in the common case only: a new id, a new Idempotency-Key, an open group. Returns ok and a status code for
 -- each job: a created; g nothing was done, call create.lua.
@@ -14,7 +13,7 @@ local function create(key, id, created, max, idem, digest, group, options)
     local n = common
     if group ~= '' then
         if incoming[group] == nil then
-            incoming[group] = not members().refuses(group) and {created = tonumber(created)}
+            incoming[group] = not members.refuses(group) and {created = tonumber(created)}
         end
         if not incoming[group] or string.find(options, '"replaces":"', 1, true) then
             return false
@@ -30,7 +29,7 @@ local function create(key, id, created, max, idem, digest, group, options)
     end
     create_record(key, ARGV[2], created, max, unpack(fields, 1, n))
     if options ~= '' then
-        rare().save_options(key, cjson.decode(options))
+        job_records.save_options(key, cjson.decode(options))
     end
     if group ~= '' then
         table.insert(incoming[group], id)
@@ -48,7 +47,7 @@ for n, key in ipairs(keys) do
 end
 for group, ids in pairs(incoming) do
     if ids and #ids > 0 then
-        members().expect(group, ids, ids.created)
+        members.expect(group, ids, ids.created)
     end
 end
 return {'ok', table.concat(codes)}

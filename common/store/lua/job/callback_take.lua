@@ -1,13 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups
 -- callback_take(epoch, count): reserves up to `count` due callbacks for HELD_MS, after which another gateway may take
 -- them. Returns ok, then for each its key (job:ID or set:ID) and a text: MARK TRY FIRST_TRY_TIME.
 local HELD_MS = 60000
 local now = (clock())
 local answer = {'ok'}
 for _, key in ipairs(call('ZRANGEBYSCORE', 'callbacks', '-inf', now, 'LIMIT', 0, ARGV[2])) do
-    local mark, may_end = groups().end_mark(key)
+    local mark, may_end = groups.end_mark(key)
     if mark then
         if call('HGET', key, 'callback-mark') ~= mark then
             call('HSET', key, 'callback-mark', mark, 'callback-since', now, 'callback-tries', 0)

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: await_owner copies in_place members rare reconcile slots_used tiles transition
 -- claim(epoch, id, copy, owner, msg_epoch, jitter, lease_ms, second, born[, packed]): decides whether the worker that
 -- holds this copy of the message may run the job. jitter: 0 to 15, the fence's low bits; Redis seeds math.random alike
 -- in each script. `born` also has losses_max, retention, kept_max, `slots` if the job needs several, and may have
@@ -34,14 +33,14 @@ local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) o
 local ties, sender, placed, may_grow = r[8], r[9], r[11], r[12]
 if is_end(state) then
     if placed then
-        rare().reindex(id)
+        work_queues.reindex(id)
     end
     return 'terminal'
 end
 local now, us = clock()
 if not state then
     local b = ARGV[5] ~= ARGV[1] and cjson.decode(ARGV[9])
-    if not b or not rare().may_be_lost(id, ARGV[5], b) then
+    if not b or not job_records.may_be_lost(id, ARGV[5], b) then
         return 'gone'
     end
     ties, placed = transition.recreate(id, b)
@@ -54,9 +53,9 @@ if ties then
     local tied = call('HMGET', key, 'parent', 'total', 'partial', 'group', 'again')
     parent, is_split = tied[1], tied[2] and state == 'in-progress'
     if tied[3] then
-        tiles().fill_in(id, ARGV[9])
+        tiles.fill_in(id, ARGV[9])
     end
-    if (parent or tied[3]) and tiles().is_abandoned(id) or tied[4] and members().is_cancelled(tied[4], tied[5]) then
+    if (parent or tied[3]) and tiles.is_abandoned(id) or tied[4] and members.is_cancelled(tied[4], tied[5]) then
         transition.cancel(transition.read(id), cjson.decode(ARGV[9]).retention)
         return {'terminal', old, tonumber(attempt) or 0, tonumber(errors) or 0, 0, 'cancelled', 'nobody waits for it'}
     end
@@ -89,7 +88,7 @@ local function fail(losses, started, code, detail, packed)
     transition.fail(transition.read(id), now, b.retention, code, detail, not parent and packed, b.kept_max,
                     'fence', fence, 'losses', losses)
     if parent then
-        tiles().on_failed(id, code, detail, b.retention, b.kept_max)
+        tiles.on_failed(id, code, detail, b.retention, b.kept_max)
     end
     return {'terminal', fence, tonumber(attempt) or 0, tonumber(errors) or 0, tonumber(started) or 0, code, detail}
 end
@@ -126,7 +125,7 @@ if held and held[2] then -- a parent has no owner between two visits
         end
         return grant('mine', old, held[6], lost, is_split)
     end
-    local refusal = guarded and in_place().await_end(id, guarded, now, true)
+    local refusal = guarded and in_place.await_end(id, guarded, now, true)
     if refusal then
         return refusal
     end
@@ -160,7 +159,7 @@ if held and held[2] then -- a parent has no owner between two visits
     end
     call('HINCRBY', 'hist', 'losses:' .. kind .. '|count', 1)
     lost_peak = not has_advanced and tonumber(call('HGET', key, 'peak'))
-    rare().record_try(id, now, 'lost', '')
+    attempt_records.record_try(id, now, 'lost', '')
     if is_last then
         return fail(losses, held[6], 'lost', 'its worker was lost ' .. losses .. ' times', ARGV[10])
     end
@@ -180,7 +179,7 @@ elseif not held then
     if call('HEXISTS', 'paused', kind) == 1 then
         return {'later', PAUSED_MS, 1}
     end
-    local refusal = guarded and in_place().await_end(id, guarded, now, false)
+    local refusal = guarded and in_place.await_end(id, guarded, now, false)
     if refusal then
         return refusal
     elseif r[13] and cjson.decode(ARGV[9]).alone == false then
@@ -206,9 +205,9 @@ if attempt > 1 then
     call('HSET', key, 'away', 0, 'progress', 0, 'input', 0)
 end
 if not parent and (r[7] == '1' or ARGV[10]) then -- the job may have waited for others, or Redis may have lost its copy
-    copies().keep(id, ARGV[10] or call('GET', 'in:' .. id))
+    copies.keep(id, ARGV[10] or call('GET', 'in:' .. id))
 end
 if r[7] == '1' then
-    rare().input_drop(id)
+    kept_inputs.drop(id)
 end
 return grant('run', fence, now, lost)

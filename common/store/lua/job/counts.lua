@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: find rare
 -- counts(epoch, chunk, filter, score, id): one step of counting the jobs that list.lua would return. Returns ok, 1 if
 -- there may be more (else 0), the next score and id, and JSON:
 --   states   STATE -> jobs
@@ -41,7 +40,7 @@ end
 local function add_ranges(kind)
     for state, from in pairs({pending = 0, ['in-progress'] = RUNNING, retrying = WAITING, completed = LISTED.completed,
                               cancelled = LISTED.cancelled}) do
-        for _, name in ipairs(is_end(state) and {kind} or rare().queues(kind)) do
+        for _, name in ipairs(is_end(state) and {kind} or work_queues.all(kind)) do
             add(states, state, call('ZCOUNT', (is_end(state) and 'listed:' or 'ix:') .. name, from, '(' .. from + 1e13))
         end
     end
@@ -50,7 +49,7 @@ end
 if is_by_kind_alone() then -- only failed jobs' records are read, for their codes
     filter.state = 'failed'
     if last == '' then
-        for _, kind in ipairs(filter.kind and {filter.kind} or rare().kinds()) do
+        for _, kind in ipairs(filter.kind and {filter.kind} or work_queues.kinds()) do
             add_ranges(kind)
         end
     end

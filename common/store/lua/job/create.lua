@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links members merged needs needs_ties removed transition
 -- create(epoch, id, kind, created, deadline, max, sender[, idem, digest[, refs[, group[, packed[, own[, options
 -- [, params..]]]]]]]): creates the unconfirmed record. packed: the message, if the record is to keep it or
 -- the job waits for others. own: the blobs uploaded with the job. options, params (in pieces): JSON.
@@ -64,21 +63,21 @@ local function add_expired_blobs(id, names)
     for name in string.gmatch(names, '%S+') do
         blobs[#blobs + 1] = name
     end
-    links().add_blobs(id, cjson.encode({blobs = blobs}), clock() + UNCONFIRMED_MS)
+    links.add_blobs(id, cjson.encode({blobs = blobs}), clock() + UNCONFIRMED_MS)
 end
 
 local function group_refuses(group, replaced, sender)
     if replaced then
-        return members().refuses(group, replaced, sender)
+        return members.refuses(group, replaced, sender)
     end
-    local refusal = not is_open[group] and members().refuses(group)
+    local refusal = not is_open[group] and members.refuses(group)
     is_open[group] = not refusal
     return refusal
 end
 
 local function need_blobs(ids)
     if ids.names then
-        needs().set_all(ids, ids.names, string.format('%d', clock() + UNCONFIRMED_MS))
+        needs.set_all(ids, ids.names, string.format('%d', clock() + UNCONFIRMED_MS))
     end
 end
 
@@ -89,18 +88,18 @@ local function put_first(id, refs, group, replaced, ...)
     end
     if group and replaced then
         call('HSET', 'job:' .. replaced, 'replacing', id)
-        put('again', members().is_cancelled(group) and '1') -- a worker may claim the job before its submit is confirmed
+        put('again', members.is_cancelled(group) and '1') -- a worker may claim the job before its submit is confirmed
     end
     if refs then
-        local ids = share('blobs ' .. refs, id, need_blobs)
-        ids.names = ids.names or links().blob_names(refs)
+        local ids = merged.share('blobs ' .. refs, id, need_blobs)
+        ids.names = ids.names or links.blob_names(refs)
         put('blobs', ids.names)
         return ids.names
     end
 end
 
 local function expect(ids, group)
-    members().expect(group, ids, ids.oldest)
+    members.expect(group, ids, ids.oldest)
 end
 
 local function create(id, kind, created, deadline, max, sender, idem, digest, refs, group, packed, own, options, ...)
@@ -110,14 +109,14 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     local old = call('EXISTS', key) == 1 and call('HMGET', key, 'state', 'kind', 'created', 'ties', 'own') or NONE
     local state, refusal, expired_own = old[1], nil, nil
     if state then
-        removed().note_repeat(id, math.max(created, old[3]))
+        removed.note_repeat(id, math.max(created, old[3]))
     end
     if idem and idem ~= id then
         refusal, expired_own = find_by_key(id, kind, idem, digest)
     end
     refusal = refusal or state and state ~= 'unconfirmed' and {'exists', id, old[2], state} or
         group and not state and group_refuses(group, options.replaces, sender) or
-        others and groups().refuses_after(others)
+        others and groups.refuses_after(others)
     if refusal then
         return refusal
     end
@@ -149,18 +148,18 @@ local function create(id, kind, created, deadline, max, sender, idem, digest, re
     -- A resubmitted member keeps its place in its group's order, because later members may already be counted.
     create_record(key, kind, state and group and old[3] or created, max, unpack(fields, 1, count))
     if state and refs then
-        links().add_blobs(id, refs, clock() + UNCONFIRMED_MS)
+        links.add_blobs(id, refs, clock() + UNCONFIRMED_MS)
     elseif expired_own then
         add_expired_blobs(id, expired_own)
     end
     if others then
-        links().need_predecessors(id, clock() + UNCONFIRMED_MS)
+        links.need_predecessors(id, clock() + UNCONFIRMED_MS)
     end
     if group then
-        local ids = share('group ' .. group, id, expect, group)
+        local ids = merged.share('group ' .. group, id, expect, group)
         ids.oldest = math.min(ids.oldest or math.huge, created)
     end
     return 'ok'
 end
 
-return merged(create)
+return merged.serve_all(ARGV, create)

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare transition
 -- drain(epoch, id, fence, claimed, born[, why]): requeues a job without spending an attempt. why `paused`: the job
 -- asked to continue from its checkpoint; it started in time, so its deadline is dropped. The fence stays, so that late
 -- calls of this owner are recognised. Not replayed: the requeued message finds its old claim and takes it over.
@@ -33,7 +32,7 @@ end
 
 local function grow(from, to, detail)
     local r = call('HMGET', key, 'grown', 'started', 'message')
-    rare().record_try(id, now, 'out-of-memory', rare().with_cause(detail, ARGV[5]), ARGV[5])
+    attempt_records.record_try(id, now, 'out-of-memory', attempt_records.with_cause(detail, ARGV[5]), ARGV[5])
     call('HSET', key, 'memory', to, 'grown', (r[1] or '') .. r[2] .. ' ' .. from .. ' ')
     if ARGV[10] == 'for-slots' then
         call('HSET', key, 'for-slots', to)
@@ -64,13 +63,13 @@ end
 if ARGV[6] == 'unfit' then -- the job keeps its deadline and its place among the waiting jobs
     local times = call('HMGET', key, 'queued', 'not_before', 'created')
     if ARGV[7] then
-        rare().record_try(id, now, ARGV[7], rare().with_cause(ARGV[8], ARGV[5]), ARGV[5])
+        attempt_records.record_try(id, now, ARGV[7], attempt_records.with_cause(ARGV[8], ARGV[5]), ARGV[5])
     end
     call('HDEL', key, 'cpu', 'peak')
     transition.hand_back(job, math.min(now, tonumber(times[1] or times[2] or times[3]) or now))
     return 'ok'
 end
-rare().record_try(id, now, ARGV[6] == 'paused' and 'paused' or 'drained', '', ARGV[5])
+attempt_records.record_try(id, now, ARGV[6] == 'paused' and 'paused' or 'drained', '', ARGV[5])
 if ARGV[6] == 'paused' then
     call('HDEL', key, 'deadline')
 elseif ARGV[6] == 'stopped' and call('HGET', key, 'marker') ~= ARGV[3] then

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare tiles transition
 -- fail(epoch, id, fence, claimed, born, retention, class, code, detail, wait_ms, losses_max, kept_max, packed
 -- [, answer]): ends an attempt without a result, and returns retrying or failed. class: permanent, transient or loss.
 -- A loss after a new checkpoint is not counted. kept_max limits the inputs of failed jobs, not of retrying ones.
@@ -31,8 +30,8 @@ elseif class == 'loss' then
     is_final = is_final or not has_advanced and losses > tonumber(ARGV[11])
     code = is_final and 'lost' or code
 end
-local now, detail = clock(), rare().with_cause(ARGV[9], ARGV[5])
-rare().record_try(id, now, code, detail, ARGV[5])
+local now, detail = clock(), attempt_records.with_cause(ARGV[9], ARGV[5])
+attempt_records.record_try(id, now, code, detail, ARGV[5])
 if not is_final then
     transition.back_off(job, now + ARGV[10], ARGV[13], 'errors', errors, 'losses', losses, 'code', code,
                         'detail', detail)
@@ -42,6 +41,6 @@ local is_tile = job.ties and call('HEXISTS', key, 'parent') == 1 -- only its par
 transition.fail(job, now, retention, code, detail, not is_tile and ARGV[13], ARGV[12], 'errors', errors,
                 'losses', losses)
 if is_tile then
-    tiles().on_failed(id, code, detail, retention, ARGV[12])
+    tiles.on_failed(id, code, detail, retention, ARGV[12])
 end
 return 'failed'

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- get(epoch, id, watch, want_result): returns ok, the record, and the result if wanted: its bytes, nil for a blob, or
 -- the fences of the tiles' results in order. watch 1: publish the end of a live job on millrace:ended.
 local key = 'job:' .. ARGV[2]
@@ -14,7 +13,7 @@ if not is_end(state) then
         call('HSET', key, 'watch', 1)
     end
 elseif state == 'completed' and ARGV[4] == '1' and not r[3] then
-    return {'ok', call('HGETALL', key), r[2] and rare().tile_fences(ARGV[2]) or call('HGET', key, 'out') or
+    return {'ok', call('HGETALL', key), r[2] and job_results.tile_fences(ARGV[2]) or call('HGET', key, 'out') or
         call('GET', 'out:' .. ARGV[2])}
 end
 return {'ok', call('HGETALL', key)}

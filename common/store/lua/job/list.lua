@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: find
 -- list(epoch, limit, chunk, filter, score, id): a page of find.lua; score and id are 0 and '' at first, filter is JSON.
 -- Returns ok, 1 if there may be more (else 0), the next score and id, then id and record of each job.
 local score, last = tonumber(ARGV[5]), ARGV[6]

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: transition
 -- move(epoch, id, fence, claimed, born, copy): the owner has replaced its message with this copy, whose redelivery will
 -- show that the owner is lost. Returns ok, or a refusal as renew.lua does. It is never replayed: if Redis loses it, a
 -- takeover only waits for the end of the lease.

@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare removed tiles transition
 -- outbox(epoch, id, msg_epoch, born, bound, packed[, 'new'][, 'ok']): accepts a job without the broker's confirm, and
 -- keeps its message for the relay. If the job is already counted, its message is in the outbox or has reached the
 -- broker. 'new': the job had no record to create. Returns full above `bound` bytes, except to a replay ('ok'), whose
@@ -13,12 +12,12 @@ if not state and ARGV[3] == ARGV[1] and not ARGV[7] then
     return 'gone'
 end
 if state and state ~= 'unconfirmed' then
-    tiles().fill_in(id, ARGV[4])
+    tiles.fill_in(id, ARGV[4])
     if ARGV[#ARGV] ~= 'ok' then -- a replay may meet an earlier job with this id
-        removed().note_repeat(id, cjson.decode(ARGV[4]).created)
+        removed.note_repeat(id, cjson.decode(ARGV[4]).created)
     end
     return 'ok'
-elseif not state and ARGV[3] ~= ARGV[1] and removed().has(id, cjson.decode(ARGV[4])) then
+elseif not state and ARGV[3] ~= ARGV[1] and removed.has(id, cjson.decode(ARGV[4])) then
     return 'ok'
 end
 if ARGV[#ARGV] ~= 'ok' and (tonumber(call('GET', 'outbox:bytes')) or 0) + #packed > tonumber(ARGV[5]) then
@@ -30,5 +29,5 @@ else
     transition.accept(id, r[2], r[3], r[4], r[5], r[6])
 end
 call('SET', 'ob:' .. id, packed)
-rare().outbox_add(id, (clock()))
+outbox_entries.add(id, (clock()))
 return 'ok'

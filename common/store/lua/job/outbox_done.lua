@@ -1,9 +1,8 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: enqueued rare
 -- outbox_done(epoch, id, until): removes a published entry. An entry with another reservation is newer, and stays.
 if call('ZSCORE', 'outbox', ARGV[2]) == ARGV[3] then
-    rare().outbox_drop(ARGV[2])
-    enqueued().note(ARGV[2], (clock()))
+    outbox_entries.drop(ARGV[2])
+    enqueued.note(ARGV[2], (clock()))
 end
 return 'ok'

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- outbox_take(epoch, count): reserves up to `count` entries for 10 s, and drops those of ended jobs. Returns ok, the
 -- end of the reservation, then id and packed message of each. A message gets its record's `placed`, if any.
 local now = clock()
@@ -9,9 +8,9 @@ for _, id in ipairs(call('ZRANGEBYSCORE', 'outbox', '-inf', now, 'LIMIT', 0, ARG
     local state, placed = unpack(call('HMGET', 'job:' .. id, 'state', 'placed'))
     local packed = call('GET', 'ob:' .. id)
     if not packed or not state or is_end(state) then
-        rare().outbox_drop(id)
+        outbox_entries.drop(id)
         if placed then
-            rare().reindex(id)
+            work_queues.reindex(id)
         end
     else
         call('ZADD', 'outbox', now + 10000, id)

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: find own_params
 -- outcomes(epoch, chunk, filter, score, id, kind): one step of reading where the ended jobs of a kind ran, and whether
 -- they failed. Returns ok, 1 if there may be more (else 0), the next score and id, and a line for each job, newest
 -- first, as api/jobs/host_counts.h describes it. A kind without any failure has no lines.

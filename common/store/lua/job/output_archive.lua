@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: archives unfetched
 -- output_archive - moves the output of ended jobs from Redis to archive blobs, many jobs in each.
 --
 -- output_archive(epoch, 'due', class, count): returns ok and up to `count` jobs to archive, which are offered again
@@ -52,8 +51,8 @@ local function due(class, count)
 end
 
 local function archive(class, name, bytes, max, retention)
-    local keep_ms, drop_oldest = math.max(retention, unfetched().keep_ms()), archives().drop_oldest
-    archives().add(class, name, bytes, keep_ms)
+    local keep_ms, drop_oldest = math.max(retention, unfetched.keep_ms()), archives.drop_oldest
+    archives.add(class, name, bytes, keep_ms)
     for i = 8, #ARGV, 4 do
         local id, key = ARGV[i], 'job:' .. ARGV[i]
         local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
@@ -67,7 +66,7 @@ local function archive(class, name, bytes, max, retention)
     while left > 0 and drop_oldest(now - keep_ms) do
         left = left - 1
     end
-    while archives().sum() > max and (drop_oldest(now - retention) or drop_oldest('+inf')) do
+    while archives.sum() > max and (drop_oldest(now - retention) or drop_oldest('+inf')) do
     end
     return 'ok'
 end

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: in_place rare reconcile transition
 -- place(epoch, id, born, pool[, refusal, retention, kept_max, packed]): a gateway is about to publish a message of a job
 -- of the kind run to a work queue. pool: the one that it has chosen for the message's options; '': the job stays where
 -- it is, as does one with a lease or one that may still run in place. refusal: the sender's key no longer permits a
@@ -11,16 +10,16 @@
 local id, now = ARGV[2], (clock())
 local state, lease = unpack(call('HMGET', 'job:' .. id, 'state', 'lease'))
 if not state or is_end(state) then
-    rare().reindex(id)
+    work_queues.reindex(id)
     return state and 'terminal' or 'gone'
 end
 local agrees, placed, pool, memory, memory_max = reconcile(id, cjson.decode(ARGV[3]))
-if agrees and (state ~= 'in-progress' or tonumber(lease or 0) <= now and not in_place().may_still_run(id, now)) then
+if agrees and (state ~= 'in-progress' or tonumber(lease or 0) <= now and not in_place.may_still_run(id, now)) then
     if ARGV[5] then
         transition.fail(transition.read(id), now, ARGV[6], 'not-allowed', ARGV[5], ARGV[8], ARGV[7])
         return 'terminal'
     elseif ARGV[4] ~= '' then
-        rare().place(id, ARGV[4])
+        work_queues.place(id, ARGV[4])
         placed = ARGV[4] == 'default' and '' or ARGV[4]
     end
 end

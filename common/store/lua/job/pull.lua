@@ -1,13 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- pull(epoch, kind, top, idem): returns ok, then id and result of up to `top` completed jobs, newest first, and moves
 -- them from done:KIND to work:pulled (pulled_jobs.lua). The same Idempotency-Key gets the same batch. Returns later and
 -- ms just after a Redis restart, while other gateways may still be replaying their pulls.
 local kind, idem = ARGV[2], ARGV[4]
 local batch_key, batch_ms
 if idem ~= '' then
-    batch_key, batch_ms = rare().batch_key(kind, idem)
+    batch_key, batch_ms = job_results.batch_key(kind, idem)
     local batch = call('GET', batch_key)
     if batch then
         return cmsgpack.unpack(batch)

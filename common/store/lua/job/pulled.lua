@@ -1,11 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- pulled(epoch, kind, top, idem, retention, id, result, ..): the replay of a pull, with its arguments and its answer.
 -- Its mark also keeps a finish that is replayed later from offering the result again.
 if ARGV[4] ~= '' then
     local batch = cmsgpack.pack({'ok', unpack(ARGV, 6)})
-    local batch_key, batch_ms = rare().batch_key(ARGV[2], ARGV[4])
+    local batch_key, batch_ms = job_results.batch_key(ARGV[2], ARGV[4])
     local other = call('SET', batch_key, batch, 'NX', 'GET', 'PX', batch_ms)
     if other and other ~= batch then
         return 'ok' -- the client has repeated its key, so this answer did not reach it

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: evicted eviction
 -- reclaim(epoch, place, ..): takes one step of eviction.lua for a caller that lacks space.
 -- Returns ok, and 1 if anything was dropped, so that another call may free more (else 0).
 --
@@ -11,14 +10,14 @@
 -- is about to be refused, so spare copies are dropped only if they amount to `wanted`.
 -- with_ages 1: a blob may also be `NAME MS`, to be deleted only if it was not renewed within MS.
 if ARGV[2] == 'redis' then
-    return {'ok', eviction().free_memory(evicted().REDIS, true) and 1 or 0}
+    return {'ok', eviction.free_memory(evicted.REDIS, true) and 1 or 0}
 end
 local needed, wanted, has_dropped, names = tonumber(ARGV[3]), tonumber(ARGV[4]), false, nil
 if wanted > 0 then
-    has_dropped, names = eviction().free_blobs(evicted().BLOBS, needed, wanted)
+    has_dropped, names = eviction.free_blobs(evicted.BLOBS, needed, wanted)
 end
 local answer = {'ok', has_dropped and 1 or 0}
-for _, name in ipairs(has_dropped and names or eviction().spent_blobs()) do
+for _, name in ipairs(has_dropped and names or eviction.spent_blobs()) do
     answer[#answer + 1] = (ARGV[5] == '1' or not string.find(name, ' ')) and name or nil
 end
 return answer

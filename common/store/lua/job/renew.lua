@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: tiles transition
 -- renew(epoch, id, fence, claimed, born, lease_ms, progress, away, retention[, cpu, peak[, marked, mark]]): extends the
 -- owner's lease, or cancels an abandoned tile or group member. A parent's progress comes from its tiles instead. cpu,
 -- peak: ms and bytes used by the attempt. marked, mark: its last checkpoint.
@@ -12,7 +11,7 @@ end
 if job.state ~= 'in-progress' then
     return 'stale'
 end
-if job.ties and tiles().is_abandoned(id) then
+if job.ties and tiles.is_abandoned(id) then
     transition.cancel(job, ARGV[9])
     return 'cancelled'
 end

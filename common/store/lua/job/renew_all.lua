@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: members tiles
 -- renew_all(epoch, lease_ms, row, ..): renew.lua for many jobs whose owner still has their deliveries. A row is one of
 --   job:ID, fence, cpu, '*', peak, progress, marked, mark   cpu, marked: 0 if there is none
 --   job:ID, fence, cpu, group                               no tile, and nothing else has changed; group may be ''
@@ -11,9 +10,9 @@ local lease, is_cancelled = string.format('%d', now + argv[2]), {[''] = false}
 
 local function is_abandoned(key, group, parent)
     if is_cancelled[group] == nil then
-        is_cancelled[group] = members().is_cancelled(group)
+        is_cancelled[group] = members.is_cancelled(group)
     end
-    return (parent or is_cancelled[group]) and tiles().is_abandoned(string.sub(key, 5))
+    return (parent or is_cancelled[group]) and tiles.is_abandoned(string.sub(key, 5))
 end
 
 local function renew_unchanged(key, fence, cpu, group)

@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: transition
 -- replay(epoch, id, packed[, fence]): decides whether a message from the dead queue may be published again;
 -- exists: the job has not ended. gone: it has no record, so the message needs the epoch 0. ok, until, fence: the failed
 -- job is retried with this message, which is reserved in the outbox so that the relay publishes it if the caller dies.

@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: in_place repin transition
 -- retry(epoch, id[, fence | 'foreign']): runs a failed job again, through the outbox. A replay passes the fence of the failure that
 -- was retried. Refused for a tile: retrying its parent starts a new round for the tiles without a result. Also refused
 -- when memory is full. Returns ok or refused with the record, no-input, or gone.
@@ -18,7 +17,7 @@ end
 local packed = call('GET', 'in:' .. id)
 if not packed then
     return 'no-input'
-elseif is_foreign and job.kind == 'run' and in_place().is_message(packed) then
+elseif is_foreign and job.kind == 'run' and in_place.is_message(packed) then
     return 'mismatch'
 end
 local now = clock()

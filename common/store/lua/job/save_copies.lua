@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies
 -- save_copies(epoch, room, id, size, value, ..[, messages]): stores spare copies. value is a packed message of `size`
 -- bytes, or the name of a blob of -size bytes, or '' for the next `size` bytes of `messages`. Returns ok and a status
 -- code for each job: a it has a copy now, or has ended; g the message is not small, and the copies in Redis would
@@ -8,20 +7,19 @@
 -- save_copies(epoch, 'batch', count, created, ids, messages): the same for a batch of small ones, as copies.lua has it.
 local ARGV = ARGV
 local SMALL_BYTES = 2048 -- such a copy takes about as much memory as its record and the name of a blob would
-local t = copies()
 if ARGV[2] == 'batch' then
-    t.add_batch(ARGV[4], ARGV[5], ARGV[6])
-    t.split_batches(2)
+    copies.add_batch(ARGV[4], ARGV[5], ARGV[6])
+    copies.split_batches(2)
     return {'ok', string.rep('a', ARGV[3])}
 end
 
 local ids, codes, values, sizes, is_added = {}, {}, {}, {}, {}
-local count, redis_bytes, disk_bytes, room = 0, 0, 0, ARGV[2] - t.sum('redis')
+local count, redis_bytes, disk_bytes, room = 0, 0, 0, ARGV[2] - copies.sum('redis')
 local messages, at = ARGV[#ARGV], 1
 for i = 3, #ARGV - 2, 3 do
     ids[#ids + 1] = ARGV[i]
 end
-for n, has_copy in ipairs(t.sizes(ids)) do
+for n, has_copy in ipairs(copies.sizes(ids)) do
     local id, size, value = ids[n], ARGV[3 * n + 1], ARGV[3 * n + 2]
     local bytes, state = size + 0, call('HGET', 'job:' .. id, 'state')
     if value == '' then -- Lua hashes each byte of a new string, so none is made without need
@@ -30,7 +28,7 @@ for n, has_copy in ipairs(t.sizes(ids)) do
     end
     codes[n] = 'a'
     if has_copy and state == 'unconfirmed' and call('HGET', 'work:spares', id) ~= value then
-        t.remove({id}) -- of a submit that may have failed, and deleted the blobs that its message names
+        copies.remove({id}) -- of a submit that may have failed, and deleted the blobs that its message names
         has_copy = false
     end
     if has_copy or is_added[id] or is_end(state) then
@@ -49,5 +47,5 @@ for n, has_copy in ipairs(t.sizes(ids)) do
         end
     end
 end
-t.add(values, sizes, redis_bytes, disk_bytes)
+copies.add(values, sizes, redis_bytes, disk_bytes)
 return {'ok', table.concat(codes)}

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups members needs
 -- schedule(epoch, verb, id, ..): stores the schedules (api/schedules/schedules.c). Returns ok, then the id and a JSON
 -- object of text fields for each schedule concerned; or gone.
 --
@@ -121,10 +120,10 @@ local function update_needs(each)
     local holder = 'schedule:' .. each
     local wanted, registered = call('HGET', holder, 'needs'), call('HGET', NEEDS, each)
     if wanted and not registered then
-        needs().set(holder, wanted, '+inf')
+        needs.set(holder, wanted, '+inf')
         call('HSET', NEEDS, each, wanted)
     elseif registered and call('EXISTS', holder) == 0 then
-        needs().set(holder, registered, nil)
+        needs.set(holder, registered, nil)
         call('HDEL', NEEDS, each)
     end
 end
@@ -205,7 +204,7 @@ end
 local function replace_schedule(text, due, idem, wanted)
     local key = 'schedule:' .. id
     local old, new = document_of(call('HGET', key, 'text')), document_of(text)
-    needs().set(key, call('HGET', NEEDS, id) or '', nil)
+    needs.set(key, call('HGET', NEEDS, id) or '', nil)
     call('HDEL', NEEDS, id)
     call('HSET', key, 'text', text, 'idem', idem, 'needs', wanted)
     update_needs(id)
@@ -273,7 +272,7 @@ local function done(key, was, due, job, note, turn)
 end
 
 if verb == 'check' then
-    return ARGV[3] ~= '' and members().refuses(ARGV[3]) or groups().refuses_after(ARGV[4]) or 'ok'
+    return ARGV[3] ~= '' and members.refuses(ARGV[3]) or groups.refuses_after(ARGV[4]) or 'ok'
 elseif verb == 'find' then
     return find_repeat(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
 elseif verb == 'changes' then

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare tiles transition
 -- split(epoch, id, fence, claimed, born, retention, kept_max, total, layout, bytes, type, packed, form
 -- [, number, fence, ..]): one visit to a parent of `total` tiles (tiles.lua). packed: its message, kept for a retry.
 -- form: the tiles' packed message: an empty id, no created or member, and @MEMBER@ for the number in its params.
@@ -26,7 +25,6 @@ end
 if job.state ~= 'in-progress' then
     return 'stale'
 end
-local t = tiles()
 if call('HEXISTS', group, 'total') == 0 then
     local at, to = string.find(ARGV[13], '@MEMBER@', string.find(ARGV[13], ',"params":"', 1, true), true)
     call('HSET', group, 'total', total, 'round', 0, 'next', 0, 'type', ARGV[11], 'bytes', ARGV[10], 'front',
@@ -35,28 +33,28 @@ if call('HEXISTS', group, 'total') == 0 then
     call('PERSIST', group)
     call('PERSIST', 'sealed:' .. id)
     for _, number in ipairs(call('HKEYS', 'sealed:' .. id)) do
-        if not t.has_number(total, number) then
+        if not tiles.has_number(total, number) then
             call('HDEL', 'sealed:' .. id, number)
         end
     end
     for i = 14, #ARGV, 2 do
-        if t.has_number(total, ARGV[i]) then
-            t.seal(id, ARGV[i], ARGV[i + 1])
+        if tiles.has_number(total, ARGV[i]) then
+            tiles.seal(id, ARGV[i], ARGV[i + 1])
         end
     end
 end
-if t.needs_upload(id) then -- errors and losses stay: they are those of the upload
+if tiles.needs_upload(id) then -- errors and losses stay: they are those of the upload
     call('HSET', key, 'done', call('HLEN', 'sealed:' .. id), 'verified', call('HGET', group, 'verified') or '')
-    return {'ok', call('HGETALL', key), rare().tile_fences(id)}
+    return {'ok', call('HGETALL', key), job_results.tile_fences(id)}
 end
 local is_same = call('HGET', key, 'layout') == ARGV[9]
 if is_same then
     call('SET', 'in:' .. id, ARGV[12])
 end
-call('HSET', group, 'window', t.window())
+call('HSET', group, 'window', tiles.window())
 call('HSET', key, 'input', call('EXISTS', 'in:' .. id), 'errors', 0, 'losses', 0, 'away', 0)
 call('HDEL', key, 'owner', 'lease')
-t.release(id)
+tiles.release(id)
 local round, is_new, now = call('HGET', group, 'round'), false, clock()
 
 -- A message may be lost with its queue if it is old, or may have been acked after an end that the last epoch lost.
@@ -67,28 +65,28 @@ local function may_be_gone(tile)
 end
 
 for _, number in ipairs(call('SMEMBERS', 'open:' .. id)) do
-    local tile = t.id_of(id, round, number)
+    local tile = tiles.id_of(id, round, number)
     local m = call('HMGET', 'job:' .. tile, 'state', 'fence', 'code', 'detail', 'verified', 'lease')
     if not m[1] or m[1] == 'cancelled' or m[1] == 'pending' and may_be_gone(tile) then
-        t.make(id, number)
+        tiles.make(id, number)
         is_new = true
     elseif m[1] == 'in-progress' and (tonumber(m[6]) or 0) < now and may_be_gone(tile) then
         call('HSET', 'job:' .. tile, 'resent', now) -- the claim stays: its owner may only be late
-        t.send(id, number, now)
+        tiles.send(id, number, now)
         is_new = true
     elseif m[1] == 'completed' then
-        if t.seal(id, number, m[2]) == 1 and m[5] then
-            t.merge_check(id, m[5])
+        if tiles.seal(id, number, m[2]) == 1 and m[5] then
+            tiles.merge_check(id, m[5])
         end
     elseif m[1] == 'failed' then
-        t.fail(id, number, m[3], m[4], retention, kept_max)
+        tiles.fail(id, number, m[3], m[4], retention, kept_max)
         return 'ok'
     end
 end
 if is_new then
     publish('millrace:outbox', '')
 end
-if t.update_progress(id, retention) then
+if tiles.update_progress(id, retention) then
     return 'ok'
 end
 return {'retrying', call('SCARD', 'open:' .. id) > 0 and 32000 or 1000, not is_same and 'other' or nil}

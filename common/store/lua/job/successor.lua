@@ -1,6 +1,5 @@
 #!lua
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare transition
 -- successor(epoch, id, msg_epoch, born, bound, wait_ms, packed[, 'ok']): the broker takes no message, so a worker puts a
 -- successor into the outbox, to be published after wait_ms. After ok, terminal or gone it may ack the old message.
 -- Returns full above `bound` bytes, except to a replay ('ok'). Like a claim, it counts a job that is not accepted yet, and
@@ -12,7 +11,7 @@ if is_end(state) then
     return 'terminal'
 end
 local lost = not state and ARGV[3] ~= ARGV[1] and cjson.decode(ARGV[4])
-if not state and not (lost and rare().may_be_lost(id, ARGV[3], lost)) then
+if not state and not (lost and job_records.may_be_lost(id, ARGV[3], lost)) then
     return 'gone'
 end
 local old = call('EXISTS', 'ob:' .. id) == 1 and call('ZSCORE', 'outbox', id)
@@ -32,6 +31,6 @@ if old then
     call('ZADD', 'outbox', at, id)
 else
     call('SET', 'ob:' .. id, packed)
-    rare().outbox_add(id, at)
+    outbox_entries.add(id, at)
 end
 return 'ok'

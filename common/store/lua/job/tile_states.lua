@@ -1,6 +1,5 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: tiles
 -- tile_states(epoch, id, from, to): returns ok, the job's record, a status code for each of its tiles in order, and the
 -- ids of the tiles numbered `from` to `to` - 1.
 local CODES = {
@@ -24,13 +23,13 @@ if r[1] ~= 'completed' then
     end
     for number = 0, math.min(released, total) - 1 do
         if codes[number + 1] ~= 'c' then
-            local state = call('HGET', 'job:' .. tiles().id_of(id, round, number), 'state')
+            local state = call('HGET', 'job:' .. tiles.id_of(id, round, number), 'state')
             codes[number + 1] = CODES[state or ''] or codes[number + 1]
         end
     end
 end
 local answer = {'ok', call('HGETALL', 'job:' .. id), table.concat(codes)}
 for number = from, math.min(to, total) - 1 do
-    answer[#answer + 1] = tiles().id_of(id, round, number)
+    answer[#answer + 1] = tiles.id_of(id, round, number)
 end
 return answer

@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census disks enqueued offers supply wants
 -- unfit(epoch, id, params, worker, host, question): advises a worker that may not fit a job. It changes no job's state.
 -- question: JSON with offer, slots, slot_memory, has_lanes, unfit_ms, and `learned`: what an attempt
 -- has shown the job to need (python, abi, glibc, machine, default_memory), with is_certain if it cannot run without that.
@@ -39,7 +38,7 @@ if not job.state or is_end(job.state) or job.queue ~= queue_of(job.kind, pool) t
     return {'ok', 0, CONTINUE}
 end
 job.learned = job.learned or {}
-local learned, index, disk = job.learned, 'ix:' .. job.queue, disks()
+local learned, index = job.learned, 'ix:' .. job.queue
 learned.fatal = learned.fatal or {}
 -- An exact need is never replaced: otherwise two workers could pass a job back and forth for ever.
 for _, name in ipairs({'python', 'abi', 'machine'}) do
@@ -77,7 +76,7 @@ local function is_foreign(offer, w)
 end
 
 local function has_slots(worker, w)
-    return supply().slots_on(worker, w.cores, w.memory) <= (tonumber(worker.slots) or 0)
+    return supply.slots_on(worker, w.cores, w.memory) <= (tonumber(worker.slots) or 0)
 end
 
 local function entry_lack(offer, title, has_modules)
@@ -113,18 +112,18 @@ end
 
 -- Workers of other pools never get a job of the kind run.
 local function reachable_offers()
-    local all = offers().all(now)
-    return job.kind == 'run' and offers().of_pool(all, pool) or all
+    local all = offers.all(now)
+    return job.kind == 'run' and offers.of_pool(all, pool) or all
 end
 
 -- accepts(name, beat): a further condition, or nil; also in the next functions. Returns the name of another worker with
 -- this offer; or nil, and whether one is excluded only by its disks.
 local function other_worker(offer, accepts)
     local has_sick = false
-    for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
+    for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers.LIVE_MS, '+inf')) do
         local worker = name ~= asker and not unseen(name, job) and beat_of(name)
         if worker and (not (job.cores or job.memory) or has_slots(worker, job)) then
-            if disk.fault(worker, job) then
+            if disks.fault(worker, job) then
                 has_sick = true
             elseif not accepts or accepts(name, worker) then
                 return name
@@ -183,9 +182,9 @@ end
 local function all_lacks(own)
     local causes, workers = {own}, {[own] = {asker}}
     for _, offer in ipairs(reachable_offers()) do
-        for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers().LIVE_MS, '+inf')) do
+        for _, name in ipairs(call('ZRANGEBYSCORE', offer.key, now - offers.LIVE_MS, '+inf')) do
             if name ~= asker then
-                local cause = lack(offer, job) or unseen(name, job) or disk.fault(beat_of(name), job) or 'enough slots'
+                local cause = lack(offer, job) or unseen(name, job) or disks.fault(beat_of(name), job) or 'enough slots'
                 if not workers[cause] then
                     workers[cause], causes[#causes + 1] = {}, cause
                 end
@@ -207,16 +206,16 @@ local function has_other(accepts, or_unfit)
         return find_fitting(accepts) or or_unfit and not job.in_place and find_permitted(accepts)
     end
     local is_found = false
-    census().each_beat('"' .. job.kind .. '"', function(worker)
-        is_found = worker.id ~= asker and not worker.draining and supply().serves(worker, job.queue) and
-            not disk.fault(worker, job) and (not accepts or accepts(worker.id, worker))
+    census.each_beat('"' .. job.kind .. '"', function(worker)
+        is_found = worker.id ~= asker and not worker.draining and supply.serves(worker, job.queue) and
+            not disks.fault(worker, job) and (not accepts or accepts(worker.id, worker))
         return is_found
     end)
     return is_found
 end
 
 local function has_better_disk(name, worker)
-    return not disk.likely_lack(name, worker, job)
+    return not disks.likely_lack(name, worker, job)
 end
 
 -- A worker without any consumer is cut off from the broker, or cannot start its executors.
@@ -226,7 +225,7 @@ local function has_free_slots(name, worker)
         consumers = consumers + queue.consumers
     end
     return consumers > 0 and not worker.draining and has_better_disk(name, worker) and
-        worker.slots - worker.busy >= supply().slots_on(worker, job.cores, job.memory)
+        worker.slots - worker.busy >= supply.slots_on(worker, job.cores, job.memory)
 end
 
 -- ---- what else waits ----
@@ -238,7 +237,7 @@ local function may_fit(other)
         w.learned = {python = learned.python, abi = learned.abi, glibc = learned.glibc}
     end
     return other ~= id and w.is_queued and (not q.has_lanes or w.sender == job.sender) and not lack_here(w) and
-        not disk.fault(q, w) and not disk.likely_lack(asker, q, w)
+        not disks.fault(q, w) and not disks.likely_lack(asker, q, w)
 end
 
 local function scan(from, count, waiting)
@@ -273,7 +272,7 @@ end
 local function pass(ms, advice, sentence)
     learned.passes = (learned.passes or 0) + 1
     learned.noted = learned.passes -- for lost.lua
-    enqueued().note(id, now + ms)
+    enqueued.note(id, now + ms)
     call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', advice == DELAY and sentence or '')
     if q.offer and sentence ~= '' then
         call('SET', job.like, sentence, 'PX', ms + 10000)
@@ -317,10 +316,10 @@ end
 
 -- Returns nothing if the disks are no reason to pass the job on.
 local function advise_on_disks()
-    if q.disk_error and not disk.note(asker, q, job, now) then
+    if q.disk_error and not disks.note(asker, q, job, now) then
         return nil
     end
-    local fault, likely_lack = disk.fault(q, job), disk.likely_lack(asker, q, job)
+    local fault, likely_lack = disks.fault(q, job), disks.likely_lack(asker, q, job)
     local sentence = host .. ' lacks ' .. (fault or likely_lack or '')
     local left_ms = likely_lack and learned.disks.short_since and learned.disks.short_since + q.unfit_ms - now or 0
     if fault then -- it waits without a limit
@@ -331,7 +330,7 @@ local function advise_on_disks()
         return leave_to_others('fits', sentence)
     elseif left_ms > 0 then
         return pass(math.min(delay_ms, left_ms), DELAY, FAILS_AFTER:format(none_fits, sentence, q.unfit_ms / 1000))
-    elseif q.disk_error and (not likely_lack or disk.deserves_repeat(q, job)) then
+    elseif q.disk_error and (not likely_lack or disks.deserves_repeat(q, job)) then
         return pass(learned.disks.runs * REPEAT_MS, DELAY, 'it runs again after an error of a disk on ' .. host)
     end
 end

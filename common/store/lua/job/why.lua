@@ -1,6 +1,5 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies enqueued rare slots_taken wants
 -- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
 --   now       ms
 --   ahead     jobs of its work queue that start before it, if it is pending
@@ -55,12 +54,12 @@ local function add_running(k, queue, expected)
 end
 
 local queues, workers, own_queue = {}, {}, queue_of(r[2], r[5])
-for _, queue in ipairs(rare().queues()) do
+for _, queue in ipairs(work_queues.all()) do
     local pace = call('HMGET', 'pace', queue .. '|jobs', queue .. '|seconds')
     queues[queue] = {
         pending = call('ZCOUNT', 'ix:' .. queue, 0, now + SOON_MS),
         running = call('ZCOUNT', 'ix:' .. queue, RUNNING, '(' .. WAITING),
-        paused = tonumber(call('HGET', 'paused', rare().kind_of(queue)) or nil),
+        paused = tonumber(call('HGET', 'paused', work_queues.kind_of(queue)) or nil),
         jobs = tonumber(pace[1] or 0),
         seconds = tonumber(pace[2] or 0),
     }
@@ -106,7 +105,7 @@ end
 local ahead = r[1] == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) or 0
 local limit = r[3] and call('HGET', 'slot-limits', r[3])
 local is_held = call('EXISTS', 'ob:' .. id)
-local suspect = is_held == 0 and enqueued().is_suspect(own_queue, id) and 1 + copies().count_missing({id}) or 0
+local suspect = is_held == 0 and enqueued.is_suspect(own_queue, id) and 1 + copies.count_missing({id}) or 0
 local holder = call('GET', 'work:unfit:' .. id .. ':held') or ''
 local form = '{"holder":%s,"holder_jobs":%s,"unfit":%s,"suspect":%d,' ..
     '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"queues":%s,"overdue":%s,"workers":[%s]}'

@@ -1,11 +1,10 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- uses: evicted
 -- why_gone(epoch, id[, sender]): for a job without a record, returns ok and the words of its 404 if it may have been
 -- evicted; otherwise gone. sender: the caller may see only the jobs of this one.
 local RESULTS = {fetched = 'had been fetched or deleted', pulled = 'had been pulled',
                  unfetched = 'was past its regular time'}
-local is_certain, class, cause = evicted().why(ARGV[2], ARGV[3] or '')
+local is_certain, class, cause = evicted.why(ARGV[2], ARGV[3] or '')
 if not class then
     return 'gone'
 end

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- Returns the ms for which a claim must wait before it takes a job over, because the owner may be returning from an
 -- outage; nil if it need not. contact: the claimant's {since, due, was_broken, is_local} (store_worker.h).
-local function await_owner(key, now, claimant, lease_ms, contact)
+return function(key, now, claimant, lease_ms, contact)
     local RECONNECT_MS = 5000 -- for a worker to find a server that is back (store.c)
     local RENEW_MS, SILENT_MS = 1000, 5000 -- between two renewals; without one, the owner counts as silent
     local EXTENSIONS_MAX = 4 -- without a renewal; or a flapping link would keep a dead worker's job for ever

@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: census supply
 -- dead_nodes.lua - the slots that a work queue must ask for in addition while Kubernetes has dead nodes.
 --
 -- The pod on a dead node counts as a replica until it is evicted. And the Cluster Autoscaler takes an unready node for
@@ -8,7 +7,7 @@
 --
 --   work:unserved:QUEUE   since when every call has found jobs and no worker; expires a minute after the last call
 --   work:size:QUEUE       the slots of its last worker, 40 days
-local function dead_nodes(now)
+return function(now)
     local YOUNG_MS = 900000
     local RETURN_MS = 10000 -- after an outage of Redis, live workers report again within this time
     local BOOT_MS = 180000 -- for a node and its image
@@ -20,7 +19,7 @@ local function dead_nodes(now)
     local function read_vanished()
         local entries, is_live, profiles = call('HGETALL', 'work:census:vanished'), {}, {}
         for _, name in ipairs(#entries > 0 and call('ZRANGE', 'work:census:seen', 0, -1) or {}) do
-            is_live[census().host_of(name)] = true
+            is_live[census.host_of(name)] = true
         end
         for i = 1, #entries, 2 do
             local since, profile = string.match(entries[i + 1], '^(%d+) (.*)$')
@@ -34,7 +33,7 @@ local function dead_nodes(now)
     end
 
     local live = {}
-    census().each_profile('', function(worker, count)
+    census.each_profile('', function(worker, count)
         table.insert(live, {worker = worker, slots = count * (tonumber(worker.slots) or 0)})
     end)
     local vanished = read_vanished()
@@ -42,10 +41,10 @@ local function dead_nodes(now)
     -- `builtin` asks for slots beyond the residents', and a fleet may have a set of workers for each of its kinds.
     local function is_present_for(worker, queue)
         if queue ~= 'builtin' then
-            return supply().serves(worker, queue)
+            return supply.serves(worker, queue)
         end
-        for _, kind in ipairs(supply().BUILTIN) do
-            if supply().is_scaled_for(worker, kind) then
+        for _, kind in ipairs(supply.BUILTIN) do
+            if supply.is_scaled_for(worker, kind) then
                 return true
             end
         end
@@ -84,7 +83,7 @@ local function dead_nodes(now)
         local present, size = live_slots(queue), worker_slots(queue, known)
         local workers = count_overdue(queue, needed > 0 and present == 0)
         for _, worker in ipairs(vanished) do
-            workers = workers + (supply().serves(worker, queue) and 2 or 1)
+            workers = workers + (supply.serves(worker, queue) and 2 or 1)
         end
         return present < needed and math.min(workers * size, math.max(needed, ADDED_WORKERS * size)) or 0
     end

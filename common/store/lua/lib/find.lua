@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- find.lua - finds jobs by a filter, for lists and bulk operations.
 --
 -- find(filter, limit, chunk, score, last) returns up to `limit` matching jobs, newest first, after the job with this
@@ -23,7 +22,7 @@
 -- Several sorted sets (ix:, listed:) are read at once, each from the cursor on. If one is not read to its end, its
 -- remaining jobs are older than `floor`, so the page ends there. Groups, and states that are not sorted by creation,
 -- are read whole if they are small. Otherwise all jobs are scanned.
-find = function(filter, limit, chunk, score, last)
+return function(filter, limit, chunk, score, last)
     local FEW = 2000
     local found, floor = {}, nil -- jobs as {score, id}
 
@@ -40,8 +39,8 @@ find = function(filter, limit, chunk, score, last)
     -- Returns the newest `count` jobs after the cursor, from the range of the set whose scores are base + score in
     -- `jobs`.
     local function read_set(set, base, count)
-        local first = rare().count_before(set, base, '')
-        local stop = rare().count_before(set, base + score, last)
+        local first = zset_ranks.count_before(set, base, '')
+        local stop = zset_ranks.count_before(set, base + score, last)
         local from = math.max(first, stop - count)
         local part = stop > from and call('ZRANGE', set, from, stop - 1, 'WITHSCORES') or {}
         local jobs = {}
@@ -71,7 +70,7 @@ find = function(filter, limit, chunk, score, last)
             if tonumber(at) == jobs[i][1] then
                 found[#found + 1] = jobs[i]
             elseif at then
-                call('ZADD', 'listed:' .. rare().kind_of(queue), at, ids[i])
+                call('ZADD', 'listed:' .. work_queues.kind_of(queue), at, ids[i])
             end
         end
     end
@@ -132,8 +131,8 @@ find = function(filter, limit, chunk, score, last)
     -- Adds the jobs of the filter's state and kind. Returns false if the indexes cannot answer that.
     local function add_by_index()
         local kind = filter.pool and 'run' or filter.kind
-        local kinds, parts = kind and {kind} or rare().kinds(), {}
-        local queues = filter.pool and {queue_of(kind, filter.pool)} or rare().queues(kind)
+        local kinds, parts = kind and {kind} or work_queues.kinds(), {}
+        local queues = filter.pool and {queue_of(kind, filter.pool)} or work_queues.all(kind)
         local active = (filter.state or kind) and call('EXISTS', 'work:list') == 0 and few_active(queues)
         if not active then
             return false
@@ -141,7 +140,7 @@ find = function(filter, limit, chunk, score, last)
         for _, name in ipairs(kinds) do
             for ended, base in pairs(LISTED) do
                 if is_wanted(ended) then
-                    if not rare().is_listed(name, ended) then
+                    if not job_lists.is_listed(name, ended) then
                         return false
                     end
                     parts[#parts + 1] = {name, base}

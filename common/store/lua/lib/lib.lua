@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- lib.lua - the start of every script but boot: checks the caller's epoch (ARGV[1]) and defines what all scripts share.
+-- lib.lua - the start of the function library: what all scripts share, and the check of the caller's epoch.
 -- README.md has the conventions.
 --
 -- Keys. A library or script that has keys of its own describes them.
@@ -116,25 +116,38 @@
 -- needs.lua may keep an ended job for longer, but not its idem:.
 local UNCONFIRMED_KEY_MS = '604800000'
 local call = redis.call
--- Each is set by its library.
-local fetched, find, groups, lengths, links, needs, offers, rare, repin, replace, rewrite, supply, tiles, transition
-local archives, census, copies, endings, enqueued, members, reconcile, removed, stale, surplus, unfetched
-local evicted, eviction, pulled_jobs
 local RUNNING, WAITING = 1e13, 2e13
 local GROUP_ONLY = '2'
 local SOON_MS = 1000 -- a pending job whose score in ix: is further ahead than this may not start yet
 local BEAT_MS, LEADER_MS = 5000, 3000 -- the lifetimes of a heartbeat, and of the key `leader`
 local LISTED = {completed = 1e13, failed = 2e13, cancelled = 3e13}
-if call('GET', 'epoch') ~= ARGV[1] then
-    return 'epoch'
+local scripts = {} -- by name; embed.cmake adds them
+
+-- The library outlives a call, so all state of one call is in this table: `epoch`, the time, and what modules cache.
+local this_call
+
+-- Runs one call of a function.
+local function serve(name, arguments)
+    this_call = {epoch = arguments[1]}
+    if name ~= 'boot' and call('GET', 'epoch') ~= this_call.epoch then
+        return 'epoch'
+    end
+    return scripts[name](arguments)
 end
 
-local clock_ms -- the last answer of clock(), if any
+-- Returns Redis' time in ms, and in microseconds.
 local function clock()
-    local t = call('TIME')
-    local seconds, us = t[1] + 0, t[2] + 0
-    clock_ms = seconds * 1000 + (us - us % 1000) / 1000
-    return clock_ms, seconds * 1000000 + us
+    if not this_call.is_clock_stopped then
+        local t = call('TIME')
+        local seconds, us = t[1] + 0, t[2] + 0
+        this_call.ms, this_call.us = seconds * 1000 + (us - us % 1000) / 1000, seconds * 1000000 + us
+    end
+    return this_call.ms, this_call.us
+end
+
+-- As clock(), but asks Redis only if this call has not yet.
+local function now_ms()
+    return this_call.ms or (clock())
 end
 
 local function is_end(state)

@@ -3,19 +3,19 @@
 --
 -- SCRIPT(epoch, 'merged', count, arguments.., count, arguments.., ..) returns an array with the answer of each call.
 -- An error is the answer of the calls that it concerns, and the others go on.
-local answers = {}
-local shares = {} -- by name, and in the order of first use
+local t = {}
 
 -- Adds an item of the current call to the list with this name, and returns the list. After the last call,
 -- write(list, subject) runs once for each list.
-local function share(name, item, write, subject)
+function t.share(name, item, write, subject)
+    local shares = this_call.shares -- by name, and in the order of first use
     local list = shares[name]
     if not list then
         list = {write = write, subject = subject, calls = {}}
         shares[name], shares[#shares + 1] = list, list
     end
     local n = #list + 1
-    list[n], list.calls[n] = item, #answers + 1
+    list[n], list.calls[n] = item, #this_call.answers + 1
     return list
 end
 
@@ -24,14 +24,15 @@ local function error_answer(text)
 end
 
 -- Runs serve(arguments..) for each call, merged or not, and returns the script's answer.
-local function merged(serve)
-    local is_merged, at = ARGV[2] == 'merged', 3
+function t.serve_all(arguments, serve)
+    local answers, shares, is_merged, at = {}, {}, arguments[2] == 'merged', 3
+    this_call.answers, this_call.shares = answers, shares
     if not is_merged then
-        answers[1] = serve(unpack(ARGV, 2))
+        answers[1] = serve(unpack(arguments, 2))
     end
-    while is_merged and ARGV[at] do
-        local last = at + ARGV[at]
-        local is_ok, answer = pcall(serve, unpack(ARGV, at + 1, last))
+    while is_merged and arguments[at] do
+        local last = at + arguments[at]
+        local is_ok, answer = pcall(serve, unpack(arguments, at + 1, last))
         answers[#answers + 1], at = is_ok and answer or error_answer(answer), last + 1
     end
     for _, list in ipairs(shares) do
@@ -42,3 +43,5 @@ local function merged(serve)
     end
     return is_merged and answers or answers[1]
 end
+
+return t

@@ -2,7 +2,7 @@
 -- Returns by name the text parameters of a job to which its kind gives a meaning. A listed command may declare any
 -- name, also `build` or `program`, so of its parameters only `command` counts.
 -- json: the parameters of the message, if the caller has it. The record lacks them if Redis lost it.
-local function own_params(id, json)
+return function(id, json)
     local r = call('HMGET', 'job:' .. id, 'kind', 'params0', 'params1', 'params2', 'params3', 'params4', 'params5',
                    'params6', 'params7', 'params8', 'params9')
     local recorded, own = '', {}

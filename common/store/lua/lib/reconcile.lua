@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: rare
 -- reconcile.lua - compares a live job's record with one of its messages in pool and memory.
 --
 -- The record decides: the message may be from before the job grew, and release 0.3.0 drops the options pool and
@@ -7,16 +6,16 @@
 --
 -- reconcile(id, b) takes the message's decoded `born`, and corrects the job's index entry. It returns whether the
 -- message has the record's options, and then placed, pool, memory and memory_max as texts, '' if absent.
-reconcile = function(id, b)
+return function(id, b)
     local key, options = 'job:' .. id, b.options or {}
     local r = call('HMGET', key, 'kind', 'pool', 'memory_max')
     local pool, memory_max = r[2] or options.pool, r[3] or options.memory_max
-    rare().save_options(key, {pool = not r[2] and pool or nil, memory_max = not r[3] and memory_max or nil})
+    job_records.save_options(key, {pool = not r[2] and pool or nil, memory_max = not r[3] and memory_max or nil})
     if memory_max then
-        rare().restore_growth(id, b)
+        work_queues.restore_growth(id, b)
     end
     if r[1] == 'run' then
-        rare().place(id, pool or call('HGET', key, 'placed') or 'default')
+        work_queues.place(id, pool or call('HGET', key, 'placed') or 'default')
     end
     local placed, memory = unpack(call('HMGET', key, 'placed', 'memory'))
     local agrees = options.pool == pool and options.memory_max == memory_max and options.memory == (memory or nil)

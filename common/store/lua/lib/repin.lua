@@ -6,7 +6,7 @@
 -- rules. A product keeps its versions, because its shape and its tiles follow from them.
 --
 --   job:ID   also repin: the next `pin` may replace input_versions
-repin = function(id, packed)
+return function(id, packed)
     local key = 'job:' .. id
     local r = call('HMGET', key, 'input_versions', 'output_object', 'kind', 'marked', 'code', 'message')
     local is_json, versions = pcall(cjson.decode, r[1])

@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups in_place links repin rewrite transition
 -- replace.lua - replaces a job that has not completed with a new job that has other code or other limits.
 --
 -- replace(job, change, is_dry, retention) returns true if it did (or would do) that, false and perhaps a reason if the
@@ -18,7 +17,7 @@
 -- so the new job has the old one's place in the order of submits.
 --
 --   job:ID   also act: the operation that has created the job
-replace = function(job, change, is_dry, retention)
+return function(job, change, is_dry, retention)
     local PYTHON_RUNNER = 'millrace_call.py' -- a Python call needs the program that its client has built
     -- The texts of a packed message (common/job/msg.c) that are copied, but are no options; and those that are not copied.
     local FIXED = {kind = true, content_type = true, copy = true, traceparent = true, group = true, sender = true}
@@ -32,7 +31,7 @@ replace = function(job, change, is_dry, retention)
         local b = {kind = old.kind, created = tonumber(call('ZSCORE', 'jobs', job.id) or old.created), max = max,
                    attempt = 0, deadline = 0, idem = '', sender = old.sender, group = old.group, options = {},
                    refs = old.input, placed = job.placed}
-        local line = string.format('{"id":"%s","epoch":%s,"created":%.0f,"attempts_max":%d', id, ARGV[1], b.created,
+        local line = string.format('{"id":"%s","epoch":%s,"created":%.0f,"attempts_max":%d', id, this_call.epoch, b.created,
                                    old.attempts_max)
         old.replaces = job.id
         for name, value in pairs(old) do
@@ -64,7 +63,7 @@ replace = function(job, change, is_dry, retention)
         end
         call('HSET', 'job:' .. id, 'marked', r[1], 'mark', r[2], 'marked_at', r[3], 'fence', job.fence)
         if string.sub(r[2], 1, 24) == string.sub(id, 1, 24) then -- a program's is the name of a blob
-            links().add_blobs(id, cjson.encode({blobs = {string.match(r[2], '^[%w-]+')}}), '+inf')
+            links.add_blobs(id, cjson.encode({blobs = {string.match(r[2], '^[%w-]+')}}), '+inf')
         end
     end
 
@@ -78,7 +77,7 @@ replace = function(job, change, is_dry, retention)
             call('HSET', key, field, value)
         end
         local ties, placed = transition.recreate(id, b)
-        in_place().inherit(id, job, now)
+        in_place.inherit(id, job, now)
         inherit_checkpoint(id, message.input_versions)
         transition.enter_outbox({id = id, kind = b.kind, ties = ties, placed = placed}, repin(id, packed),
                                 b.options.after, now)
@@ -169,7 +168,7 @@ replace = function(job, change, is_dry, retention)
         return false, excess
     elseif is_live and not is_new then
         return nil
-    elseif change.not_owner and in_place().is_message(line) then
+    elseif change.not_owner and in_place.is_message(line) then
         return false, change.not_owner, true
     elseif (r[4] or '') ~= sender or is_live and r[5] then
         return false
@@ -184,6 +183,6 @@ replace = function(job, change, is_dry, retention)
     if is_live then -- only now, or its group could end in between
         transition.cancel(job, retention)
     end
-    groups().mark_replaced(job.id, id)
+    groups.mark_replaced(job.id, id)
     return true
 end

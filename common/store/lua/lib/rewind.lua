@@ -1,12 +1,11 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: offers rare
 -- If Redis' clock was set back, gives heartbeats and short locks their usual lifetime again. Redis stores an expiry as
 -- a time, so they would last as much longer as the step was.
-local function rewind(now)
+return function(now)
     local SETTLING_MS = 7000 -- as in boot.lua, which has no libraries
     local ahead = call('ZRANGEBYSCORE', 'workers', now + 1, '+inf', 'LIMIT', 0, 1)[1]
     local has_stepped = call('PTTL', 'leader') > LEADER_MS or ahead and call('PTTL', 'worker:' .. ahead) > BEAT_MS or
-        now < ARGV[1] / 1000 and call('PTTL', 'settling') > SETTLING_MS
+        now < this_call.epoch / 1000 and call('PTTL', 'settling') > SETTLING_MS
     if not has_stepped then
         return
     end
@@ -35,12 +34,12 @@ local function rewind(now)
         shorten('worker:' .. name, BEAT_MS)
         shorten('slots:' .. name, BEAT_MS)
     end
-    for _, queue in ipairs(rare().queues()) do
+    for _, queue in ipairs(work_queues.all()) do
         shorten('readers:' .. queue, BEAT_MS)
         shorten('lane-readers:' .. queue, BEAT_MS)
         move_to_now('lane-readers:' .. queue)
     end
     for _, offer in ipairs(move_to_now('work:offers')) do
-        move_to_now(offers().key(offer))
+        move_to_now(offers.key(offer))
     end
 end

@@ -9,7 +9,7 @@
 --   packages, packages_blob   likewise for the packages
 --   set                       a list of NAME=VALUE; the job's other variables stay
 --   numbers, options          integer parameters and job options, as texts by name
-rewrite = function(message, change)
+return function(message, change)
     local BLOBS_MAX, LISTS_BYTES, VERSIONS_BYTES = 16, 4096, 8192 -- INPUT_BLOBS_MAX, PARAMS_REST_BYTES, input_versions
     local MARK, POOL_MARK = 'job.output', 'job.pool' -- PARAMS_OUTPUT_MARK, PARAMS_POOL_MARK
     local SEAL, SEAL_BYTES = 'MILLRACE_VOUCHER=', 192 -- IN_PLACE_SEAL, PARAMS_SEAL_BYTES

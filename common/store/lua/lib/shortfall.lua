@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: enqueued
 -- shortfall.lua - compares the pending jobs of a work queue with the messages that may be theirs.
 --
 -- The totals alone would hide a loss in a busy fleet: a bundle may hold 1 job or 256, and some messages are of ended
@@ -11,7 +10,7 @@
 -- shortfall(queue, counted, held, now) returns a function of a time. That gives the most jobs that are missing until
 -- this time or a later one, which is negative if messages are left over; and until which time they are missing.
 -- counted: the argument of lost.lua. held: the jobs whose messages workers have without a claim.
-local function shortfall(queue, counted, held, now)
+return function(queue, counted, held, now)
     local BUNDLE_JOBS_MAX = 256
     local ARRIVING_MS = 2000 -- the message of a newer job may have arrived after the count
     local ORDER_MS = 10000 -- jobs this close together may change places: clocks differ, and workers requeue
@@ -56,7 +55,7 @@ local function shortfall(queue, counted, held, now)
     local function add_outbox()
         local ids, count, oldest = call('ZRANGE', 'outbox', 0, OUTBOX_SAMPLE - 1), 0, present
         for _, id in ipairs(ids) do
-            local at = enqueued().time_of(queue, id)
+            local at = enqueued.time_of(queue, id)
             if at and at <= present then
                 count, oldest = count + 1, math.min(oldest, at)
             end
@@ -78,7 +77,7 @@ local function shortfall(queue, counted, held, now)
     end
 
     local function missing_until(till)
-        local missing = enqueued().count(queue, till)
+        local missing = enqueued.count(queue, till)
         for _, place in ipairs(places) do
             missing = missing - (place.front < till and place.jobs or 0)
         end
@@ -97,7 +96,7 @@ local function shortfall(queue, counted, held, now)
     add_held()
 
     -- A job's lane is only inferred. So a front may add only few suspects to those that the totals leave possible.
-    local possible = math.max(OVERTAKEN_MAX, enqueued().count(queue, now) - messages + held)
+    local possible = math.max(OVERTAKEN_MAX, enqueued.count(queue, now) - messages + held)
     return function(from)
         local most, till = missing_until(present), present
         for _, place in ipairs(places) do

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- Returns the slots in use by a sender that has a limit: all, wanted, by_id, by_worker, and over (ids that
 -- no longer run). It reads the job records, so that no way of ending an attempt can leak a slot.
-local function slots_taken(sender, now)
+return function(sender, now)
     local taken = {all = 0, wanted = 1, by_id = {}, by_worker = {}, over = {}}
     local fields = call('HGETALL', 'running:' .. sender)
     for i = 1, #fields, 2 do

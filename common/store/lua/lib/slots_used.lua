@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: slots_taken
 -- slots_used.lua - applies a sender's slot limit without reading the records of all its running jobs each time.
 --
 -- running:SENDER has every claimed job, so its sum is an upper bound: a claim that fits beside it needs no count, and
@@ -7,7 +6,7 @@
 -- transition.release keep that count current; lapsed leases and the jobs of older workers show in the next one.
 --
 --   work:slots:SENDER   hash, 1 s: all, wanted, and @WORKER -> slots in use there
-local function slots_used(sender, now)
+return function(sender, now)
     local t, running, sums = {}, 'running:' .. sender, 'work:slots:' .. sender
 
     local function recount()

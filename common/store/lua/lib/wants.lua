@@ -1,5 +1,4 @@
 -- SPDX-License-Identifier: Apache-2.0
--- uses: own_params
 -- Returns what a job of a program wants of its worker, from its record. params: its JSON, if the caller has the message.
 --   entry, is_build, has_modules, sender, abi, cores, memory, attempts   from the request
 --   in_place     for a job in place: its group or else its id, which stands for its folder
@@ -7,7 +6,7 @@
 --   like         a key that is equal for the jobs of one program in one pool
 --   queue        the name of its work queue
 --   is_queued    its message should be in a work queue
-local function wants(id, params)
+return function(id, params)
     local r = call('HMGET', 'job:' .. id, 'state', 'kind', 'sender', 'abi', 'cores', 'memory', 'unfit', 'waits', 'placed',
                    'group', 'max')
     local recorded = own_params(id) -- `like` must be the same for callers without the message

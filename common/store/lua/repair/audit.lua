@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies enqueued rare
 -- audit(epoch, what, ..): checks a bounded part of the records, indexes and counters, and repairs nothing. Returns ok
 -- and JSON. Each entry of `found` has id, kind, state, why, since (ms), mark (unchanged while the job is), bare (no
 -- owner and not in the outbox, so the broker should have a message) and final (established atomically by this call).
@@ -77,7 +76,7 @@ local function check_job(id, score, all)
         outboxed = outboxed + 1
     elseif state ~= 'in-progress' then
         if all then
-            report(id, state, mark, enqueued().time_of(kind, id) or score - WAITING, '', true)
+            report(id, state, mark, enqueued.time_of(kind, id) or score - WAITING, '', true)
         end
     elseif r[4] and (tonumber(r[3]) or 0) > now - LONG_MS then
         owned = owned + 1
@@ -143,7 +142,7 @@ end
 -- Returns the name of the next set to walk through, or 'end'.
 local function next_set(set)
     local names = {'kept', 'outbox'}
-    for _, name in ipairs(rare().queues()) do
+    for _, name in ipairs(work_queues.all()) do
         names[#names + 1] = 'ix:' .. name
     end
     table.sort(names)
@@ -236,14 +235,15 @@ local function step_index(set, rank)
     end
     call('HINCRBY', key, 'outbox:' .. kind, outboxed)
     call('HINCRBY', key, 'owned:' .. kind, owned)
-    call('HINCRBY', key, 'uncopied:' .. kind, copies().count_missing(ids))
+    call('HINCRBY', key, 'uncopied:' .. kind, copies.count_missing(ids))
     return #jobs == 4 * STEP and jobs[#jobs - 3] or nil
 end
 
 local function step()
     local at = call('HMGET', key, 'set', 'score', 'id')
-    local set, last, is_again = at[1], nil, false
-    local rank = rare().rank_after(set, at[2], at[3])
+    local set, is_again = at[1], false
+    local last
+    local rank = zset_ranks.rank_after(set, at[2], at[3])
     kind = string.match(set, '^ix:(.*)$') or ''
     if kind == '' then
         last, is_again = step_sum(set, rank)
@@ -262,8 +262,8 @@ end
 local function outcome(since)
     local texts, kept = {}, call('HGETALL', key)
     local parts = {outbox = {}, owned = {}, moving = {}, uncopied = {}, suspects = {}}
-    for _, queue in ipairs(rare().queues()) do
-        parts.suspects[queue] = enqueued().count_suspects(queue)
+    for _, queue in ipairs(work_queues.all()) do
+        parts.suspects[queue] = enqueued.count_suspects(queue)
     end
     for i = 1, #kept, 2 do
         local part, name = string.match(kept[i], '^(%l+):(.*)$')

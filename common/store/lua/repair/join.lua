@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: groups links rare
 -- join(epoch, verb, ..): lets a gateway (api/repair/join.c) concatenate results that are too many or too large for a
 -- message into one blob, the input of a job with result_of. tasks.lua requests the join, and releases the job
 -- afterwards.
@@ -32,7 +31,7 @@ call('ZADD', 'joins', now + HELD_MS, id)
 local function conclude(field, value)
     call('HSET', key, field, value)
     call('ZREM', 'joins', id)
-    rare().request_check(id)
+    job_waits.request_check(id)
 end
 
 local answer, bytes, problem = {'ok', 'more', ''}, 0, nil
@@ -41,7 +40,7 @@ local function add_result(other)
     if bytes >= STEP_BYTES then
         return false
     end
-    local result, why = rare().result_of(other)
+    local result, why = job_results.result_of(other)
     if not result then
         problem = other .. ' ' .. why
         return false
@@ -54,9 +53,10 @@ end
 -- The cursor is the current source's offset in result_of, a colon, and the cursor within that source if it is a group.
 local function read(cursor)
     local at, within = string.match(cursor == '' and '1:' or cursor, '^(%d+):(.*)$')
-    local source, is_over, seen = string.match(job[3], '[^,]+', at), true, nil
-    if groups().state(source) then
-        within, is_over, seen = groups().walk(source, within, add_result)
+    local source, is_over = string.match(job[3], '[^,]+', at), true
+    if groups.state(source) then
+        local seen
+        within, is_over, seen = groups.walk(source, within, add_result)
         if is_over and seen < tonumber(call('HGET', 'set:' .. source, 'accepted') or 0) then
             problem = source .. ' has jobs whose results are no longer kept'
         end
@@ -78,7 +78,7 @@ if verb == 'read' then
     return read(ARGV[4])
 elseif verb == 'done' then
     local refs = '{"blobs":["' .. ARGV[4] .. '"],"size":' .. ARGV[5] .. '}'
-    links().add_blobs(id, refs, '+inf')
+    links.add_blobs(id, refs, '+inf')
     call('HSET', key, 'own', ARGV[4])
     conclude('joined', refs)
 elseif verb == 'fail' then

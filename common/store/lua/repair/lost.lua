@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: copies enqueued in_place rare removed shortfall tiles transition
 -- lost - publishes jobs again whose message may be lost. docs/internals/delivery.md has the rules.
 --
 -- lost(epoch, 'look', queue, counted): finds the suspects of a work queue. counted: JSON of what the broker has said:
@@ -76,7 +75,7 @@ end
 
 -- Returns the jobs that workers hold of this queue, and whether they hold or pass on any of its kind.
 local function ask_workers(kind)
-    local held, is_busy, queues = 0, false, rare().queues(kind)
+    local held, is_busy, queues = 0, false, work_queues.all(kind)
     for _, name in ipairs(call('ZRANGEBYSCORE', 'workers', now - BEAT_MS, '+inf')) do
         local is_json, w = pcall(cjson.decode, call('GET', 'worker:' .. name) or '')
         local reports = is_json and type(w) == 'table' and type(w.queues) == 'table' and w.queues
@@ -87,7 +86,7 @@ local function ask_workers(kind)
         end
     end
     for _, each in ipairs(queues) do
-        is_busy = is_busy or enqueued().has_noted_since(each, s.looked or now)
+        is_busy = is_busy or enqueued.has_noted_since(each, s.looked or now)
     end
     return held, is_busy
 end
@@ -135,8 +134,8 @@ local function suspect_orphans(orphans, missing_from)
 end
 
 local function suspect_pending(missing, latest)
-    local till = missing > 0 and enqueued().time_at(queue, missing, math.min(latest, now - PENDING_MS)) or nil
-    till = till and enqueued().count(queue, till) > 0 and till or nil
+    local till = missing > 0 and enqueued.time_at(queue, missing, math.min(latest, now - PENDING_MS)) or nil
+    till = till and enqueued.count(queue, till) > 0 and till or nil
     s.shown, s.missing = till and s.till and math.min(till, s.till), missing
     if not s.since or now - s.since >= RECHECK_MS then
         if s.shown then
@@ -175,7 +174,7 @@ end
 
 local function look(counted)
     if queue == counted.kind then
-        removed().observe(counted)
+        removed.observe(counted)
     end
     if s.stepped and now - s.stepped >= RECHECK_MS then -- the broker takes nothing, so the suspicion is out of date
         s.upto, s.last, s.stepped = nil, nil, nil
@@ -193,7 +192,7 @@ end
 
 local function put_in_outbox(id, packed)
     call('SET', 'ob:' .. id, packed)
-    rare().outbox_add(id, now)
+    outbox_entries.add(id, now)
     table.insert(answer.again, id)
 end
 
@@ -205,15 +204,15 @@ local function note_passes(id, unfit)
     end
     learned.noted = learned.passes
     call('HSET', 'job:' .. id, 'unfit', cjson.encode(learned))
-    enqueued().note(id, now + PASSED_MS)
+    enqueued.note(id, now + PASSED_MS)
     return true
 end
 
 -- Returns the bytes of the job's new message, or nil if nothing is left to make one from.
 local function send_again(id, parent, number)
-    local packed, blob, bytes = copies().message_of(id)
+    local packed, blob, bytes = copies.message_of(id)
     if parent and call('HEXISTS', 'group:' .. parent, 'front') == 1 then
-        tiles().send(parent, number, now)
+        tiles.send(parent, number, now)
         call('HSET', 'job:' .. id, 'resent', now)
         table.insert(answer.again, id)
     elseif packed then
@@ -226,7 +225,7 @@ local function send_again(id, parent, number)
     call('HINCRBY', 'job:' .. id, 'sent', 1)
     call('HSET', 'job:' .. id, 'sent-at', now)
     call('HDEL', 'job:' .. id, 'suspect', 'suspect-at')
-    enqueued().note(id, now)
+    enqueued.note(id, now)
     s.last = id
     return bytes or call('STRLEN', 'ob:' .. id)
 end
@@ -238,14 +237,14 @@ local function settle_job(id, at)
     if state ~= (at and 'pending' or 'in-progress') or at and unfit and note_passes(id, unfit) or
         sent_at and now - sent_at < math.min(WAIT_MAX_MS, RECHECK_MS * 2 ^ sent) then
         return 0
-    elseif ties and tiles().is_abandoned(id) then
+    elseif ties and tiles.is_abandoned(id) then
         transition.cancel(transition.read(id), ARGV[4])
         return 0
     end
     local bytes = send_again(id, parent, number)
     -- A tile without its parent's data waits for the parent's next visit.
     if not bytes and not parent and s.idle and s.looked - math.max(s.idle, at or suspect_at) >= IDLE_MS and
-        (at or not in_place().may_still_run(id, now)) then
+        (at or not in_place.may_still_run(id, now)) then
         transition.fail(transition.read(id), now, ARGV[4], 'message-lost',
                         'no queue and no worker has its message any more, and its input was only there; ' ..
                             'submit the job again')
@@ -260,7 +259,7 @@ local function settle_orphans(room)
         count = count + 1
         if room <= 0 or count > STEP_JOBS then
             rest[#rest + 1] = id
-        elseif enqueued().is_suspect(queue, id) and not call('ZSCORE', 'outbox', id) then
+        elseif enqueued.is_suspect(queue, id) and not call('ZSCORE', 'outbox', id) then
             room = room - settle_job(id)
         end
     end
@@ -268,7 +267,7 @@ local function settle_orphans(room)
 end
 
 local function settle_pending(room)
-    local rank = rare().rank_after(index, s.score, s.id)
+    local rank = zset_ranks.rank_after(index, s.score, s.id)
     local entries = call('ZRANGE', index, rank, rank + STEP_JOBS - 1, 'WITHSCORES')
     for i = 1, 2 * STEP_JOBS, 2 do
         local id, score = entries[i], tonumber(entries[i + 1])
@@ -278,7 +277,7 @@ local function settle_pending(room)
         elseif room <= 0 then
             return
         end
-        local at = enqueued().time_of(queue, id)
+        local at = enqueued.time_of(queue, id)
         if at and at <= s.upto and not call('ZSCORE', 'outbox', id) then
             room, s.left = room - settle_job(id, at), s.left - 1
         end
@@ -308,7 +307,7 @@ local function restore(id, packed)
         put_in_outbox(id, packed)
         call('HDEL', 'job:' .. id, 'unread')
     elseif not packed and state and call('HINCRBY', 'job:' .. id, 'unread', 1) >= READS_MAX then
-        copies().remove({id})
+        copies.remove({id})
     end
 end
 
@@ -316,7 +315,7 @@ if ARGV[2] == 'restore' then
     restore(ARGV[3], ARGV[4])
 else
     read_state()
-    s.pruned, answer.has_more = enqueued().prune(queue, s.pruned or 0)
+    s.pruned, answer.has_more = enqueued.prune(queue, s.pruned or 0)
     if ARGV[2] == 'look' then
         look(cjson.decode(ARGV[4]))
         write_state()

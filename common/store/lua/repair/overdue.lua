@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: evicted eviction fetched pulled_jobs rare removed rewind
 -- overdue(epoch, name, retention[, is_short[, fetched_max]]): periodic cleanup, done by one leading
 -- gateway. A retrying job that is over 60 s late is put into the outbox, again every 60 s, unless lost.lua has found
 -- enough messages in its queue. Expired jobs leave the indexes. is_short 1: Redis is nearly full, so
@@ -18,13 +17,13 @@ local function republish_late(kind, queue)
         if tonumber(call('GET', 'outbox:bytes') or 0) > OUTBOX_BYTES then
             break
         elseif call('EXISTS', 'ob:' .. id) == 0 and call('COPY', 'in:' .. id, 'ob:' .. id) == 1 then
-            rare().outbox_add(id, now)
+            outbox_entries.add(id, now)
         end
         call('ZADD', index, WAITING + now, id)
     end
 end
 
-for _, queue in ipairs(rare().queues('run')) do
+for _, queue in ipairs(work_queues.all('run')) do
     if queue ~= 'run' then -- the leader may be of release 0.3.0, which knows no pools
         republish_late('run', queue)
     end
@@ -37,17 +36,17 @@ if not call('SET', 'leader', ARGV[2], 'NX', 'PX', LEADER_MS) then
 end
 call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
-pulled_jobs().trim(ARGV[3])
+pulled_jobs.trim(ARGV[3])
 
-local has_more = ARGV[5] and fetched().trim(tonumber(ARGV[5]))
-has_more = ARGV[4] == '1' and eviction().free_memory(evicted().REDIS) or has_more
-rare().kept_trim(now, 1000)
-local kinds = rare().kinds()
-has_more = removed().trim(kinds) or has_more
+local has_more = ARGV[5] and fetched.trim(tonumber(ARGV[5]))
+has_more = ARGV[4] == '1' and eviction.free_memory(evicted.REDIS) or has_more
+kept_inputs.trim(now, 1000)
+local kinds = work_queues.kinds()
+has_more = removed.trim(kinds) or has_more
 for _, kind in ipairs(kinds) do
     republish_late(kind, kind)
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end
-rare().unlist_old(100)
-rare().groups_trim(100)
-return (rare().jobs_trim(now, ARGV[3], 1000) or has_more) and {'ok', 1} or 'ok'
+job_lists.unlist_old(100)
+job_lists.groups_trim(100)
+return (job_lists.jobs_trim(now, ARGV[3], 1000) or has_more) and {'ok', 1} or 'ok'

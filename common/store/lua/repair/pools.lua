@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: offers rare
 -- pools(epoch, queue, ..): checks the next entries in the index of each pool. Release 0.3.0 ends, retries and claims
 -- a pool's job as if it were in ix:run, and no newer script may ever see that job again.
 -- queue: those of the caller's pools. Returns ok and JSON:
@@ -10,7 +9,7 @@
 --   work:pools:cursors   hash QUEUE -> the rank of the next entry to check
 local STEP = 600 -- entries in one call, of all indexes together
 local CURSORS = 'work:pools:cursors'
-local queues, is_declared, undeclared, repaired = rare().queues('run'), {run = true}, {}, 0
+local queues, is_declared, undeclared, repaired = work_queues.all('run'), {run = true}, {}, 0
 
 local function pool_of(queue)
     return string.match(queue, '^run%-(.*)$')
@@ -27,7 +26,7 @@ local function repair(queue, count)
     for _, id in ipairs(ids) do
         local state, placed = unpack(call('HMGET', 'job:' .. id, 'state', 'placed'))
         if queue_of('run', placed) ~= queue or placed and is_end(state) then
-            rare().reindex(id, queue)
+            work_queues.reindex(id, queue)
             repaired = repaired + 1
         end
     end
@@ -49,7 +48,7 @@ for _, queue in ipairs(#queues > 1 and queues or {}) do
     repair(queue, math.ceil(STEP / #queues))
     note_use(queue, 'jobs', call('ZCARD', 'ix:' .. queue))
 end
-for _, offer in ipairs(offers().all((clock()))) do
+for _, offer in ipairs(offers.all((clock()))) do
     note_use(queue_of('run', offer.pool), 'workers', offer.count)
 end
 return {'ok', cjson.encode({repaired = repaired, undeclared = undeclared})}

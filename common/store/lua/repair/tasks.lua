@@ -1,6 +1,5 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- uses: fetched find groups in_place links needs rare repin replace transition unfetched
 -- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
 -- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
 -- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
@@ -29,7 +28,7 @@ local steps = {} -- by the first word of a task's id; each returns whether there
 
 -- Returns true as soon as fn does for some kind and final state.
 local function find_ended(fn)
-    for _, kind in ipairs(rare().kinds()) do
+    for _, kind in ipairs(work_queues.kinds()) do
         for state in pairs(LISTED) do
             if fn(kind, state) then
                 return true
@@ -40,7 +39,7 @@ end
 
 local function is_incomplete()
     return find_ended(function(kind, state)
-        return not rare().is_listed(kind, state)
+        return not job_lists.is_listed(kind, state)
     end)
 end
 
@@ -50,13 +49,13 @@ function steps.list(key)
     local at = call('HMGET', key, 'score', 'id')
     if not at[1] then
         find_ended(function(kind, state)
-            call('HSET', 'unlisted', state .. ':' .. kind, rare().count_unlisted(kind, state))
+            call('HSET', 'unlisted', state .. ':' .. kind, job_lists.count_unlisted(kind, state))
         end)
     end
-    local rank = rare().rank_after('jobs', at[1], at[2])
+    local rank = zset_ranks.rank_after('jobs', at[1], at[2])
     local jobs = call('ZRANGE', 'jobs', rank, rank + LIST_STEP - 1, 'WITHSCORES')
     for i = 1, #jobs, 2 do
-        rare().relist(jobs[i], jobs[i + 1])
+        job_lists.relist(jobs[i], jobs[i + 1])
     end
     if #jobs == 2 * LIST_STEP then
         call('HSET', key, 'score', jobs[#jobs], 'id', jobs[#jobs - 1])
@@ -72,7 +71,7 @@ end
 -- Spares the members that a client has retried since the group was cancelled. `key` holds the cursor.
 local function cancel_unless_retried(key, group)
     local live, at = 'set-live:' .. group, call('HMGET', key, 'score', 'id')
-    local rank = rare().rank_after(live, at[1], at[2])
+    local rank = zset_ranks.rank_after(live, at[1], at[2])
     local members = call('ZRANGE', live, rank, rank + CANCEL_STEP - 1, 'WITHSCORES')
     for i = 1, #members, 2 do
         if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
@@ -92,7 +91,7 @@ function steps.cancel(key, group)
         has_more = cancel_unless_retried(key, group)
     end
     if not has_more then
-        groups().cancel_again(group)
+        groups.cancel_again(group)
     end
     return has_more
 end
@@ -109,7 +108,7 @@ function verbs.retry(job, parent, is_dry, change)
         return nil
     elseif call('EXISTS', 'in:' .. job.id) == 0 then
         return false
-    elseif change and change.not_owner and job.kind == 'run' and in_place().is_message(call('GET', 'in:' .. job.id)) then
+    elseif change and change.not_owner and job.kind == 'run' and in_place.is_message(call('GET', 'in:' .. job.id)) then
         return false, change.not_owner, true
     elseif not is_dry then
         transition.retry(job, repin(job.id, call('GET', 'in:' .. job.id)), now, now)
@@ -136,7 +135,7 @@ end
 
 -- Queues the job's result and uploaded blobs for deletion. A tile's result belongs to its parent.
 local function spend_blobs(id)
-    local names = table.concat(fetched().blobs_of(id), ' ') .. ' ' .. (call('HGET', 'job:' .. id, 'own') or '')
+    local names = table.concat(fetched.blobs_of(id), ' ') .. ' ' .. (call('HGET', 'job:' .. id, 'own') or '')
     for name in string.gmatch(names, '%S+') do
         call('ZADD', 'spent', now, name)
     end
@@ -148,31 +147,31 @@ function verbs.forget(job, parent, is_dry)
     local id, parent_state = job.id, parent and call('HGET', 'job:' .. parent, 'state')
     if not is_end(job.state) or parent_state and parent_state ~= 'completed' and parent_state ~= 'cancelled' then
         return nil
-    elseif job.state == 'completed' and needs().record_till(id) > 0 then
+    elseif job.state == 'completed' and needs.record_till(id) > 0 then
         return false
     elseif is_dry then
         return true
     end
-    fetched().release(id)
+    fetched.release(id)
     if not parent then
         spend_blobs(id)
     end
     if job.ties then
-        links().need_blobs(id, nil)
+        links.need_blobs(id, nil)
     end
     if job.idem and call('GET', 'idem:' .. job.idem) == id then
         call('DEL', 'idem:' .. job.idem)
     end
-    if unfetched().withdraw(id) then
-        needs().set(id, unfetched().rerun_names(call('HGET', 'job:' .. id, 'blobs')), nil)
+    if unfetched.withdraw(id) then
+        needs.set(id, unfetched.rerun_names(call('HGET', 'job:' .. id, 'blobs')), nil)
     end
-    rare().input_drop(id)
+    kept_inputs.drop(id)
     call('ZREM', 'done:' .. job.kind, id)
     call('ZREM', 'fetched', id)
-    fetched().unmark(id)
+    fetched.unmark(id)
     call('ZADD', 'quota:kept:' .. (call('HGET', 'job:' .. id, 'sender') or ''), 'XX', 0, id)
     call('DEL', 'job:' .. id, 'out:' .. id, 'group:' .. id, 'sealed:' .. id)
-    rare().unlist({id}, true)
+    job_lists.unlist({id}, true)
     call('HSET', 'job:' .. id, 'forgotten', 1) -- otherwise a late bundle would take the job for new
     call('PEXPIRE', 'job:' .. id, FORGOTTEN_MS)
     return true
@@ -237,8 +236,8 @@ local function review_job(id)
     local key = 'job:' .. id
     local r = call('HMGET', key, 'expires', 'sender')
     reviewed = reviewed + 1
-    fetched().release(id)
-    needs().keep_job(id)
+    fetched.release(id)
+    needs.keep_job(id)
     if r[1] and r[2] then -- makes quota.lua read the new TTL
         call('ZADD', 'quota:kept:' .. r[2], 'XX', 0, id)
     end
@@ -248,7 +247,7 @@ end
 -- Returns whether it has reached the last member.
 local function review_members(group)
     local key, s = 'work:needed:' .. group, call('HMGET', 'set:' .. group, 'members-kept', 'retain')
-    local till = needs().till('result-' .. group) .. (s[2] and ' ' .. needs().retained_till(group) or '')
+    local till = needs.till('result-' .. group) .. (s[2] and ' ' .. needs.retained_till(group) or '')
     if not s[1] and not s[2] then
         return true
     elseif call('HGET', key, 'till') ~= till then
@@ -270,13 +269,13 @@ local function review(id)
     if not review_members(id) then
         return call('ZADD', 'work:needed', now, id) -- after the others that are due
     end
-    needs().keep_group(id)
-    if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 and needs().retained_till(id) <= now then
+    needs.keep_group(id)
+    if call('EXISTS', 'blob:result-' .. id, 'blob:end-' .. id) == 0 and needs.retained_till(id) <= now then
         call('ZREM', 'work:needed', id)
         call('DEL', 'work:needed:' .. id)
         call('HDEL', 'set:' .. id, 'members-kept')
     else
-        local till = needs().till('result-' .. id)
+        local till = needs.till('result-' .. id)
         call('ZADD', 'work:needed', math.min(now + REVIEW_MS, till > 0 and till + 1 or math.huge), id)
     end
 end
@@ -303,7 +302,7 @@ local function state_of(id)
     local s = call('HMGET', key, 'created', 'remade', 'failed', 'cancelled-jobs')
     if not s[1] or s[2] then
         return nil
-    elseif groups().state(id) ~= 'ended' then
+    elseif groups.state(id) ~= 'ended' then
         return 'live', key
     end
     return (tonumber(s[3]) or 0) + (tonumber(s[4]) or 0) > 0 and 'failed' or 'completed', key
@@ -329,12 +328,12 @@ end
 
 -- Returns a group's members in the order of their submits; stops soon after JOINED_JOBS.
 local function members_of(group)
-    local members, created, from, ends = {}, {}, '-', nil
+    local members, created, from = {}, {}, '-'
     repeat
-        ends = call('XRANGE', 'set-ends:' .. group, from, '+', 'COUNT', JOINED_JOBS)
+        local ends = call('XRANGE', 'set-ends:' .. group, from, '+', 'COUNT', JOINED_JOBS)
         for _, entry in ipairs(ends) do
             local id = entry[2][2]
-            if not created[id] and not groups().is_replaced(group, id) then -- a retried member has several ends
+            if not created[id] and not groups.is_replaced(group, id) then -- a retried member has several ends
                 created[id] = tonumber(call('ZSCORE', 'jobs', id) or 0)
                 members[#members + 1] = id
             end
@@ -385,7 +384,7 @@ local function with_results(id, packed, ids)
         return nil, string.match(problem, '^(%S+) (.*)$')
     end
     for other in string.gmatch(ids, '[^,]+') do
-        if groups().is_incomplete(other) then
+        if groups.is_incomplete(other) then
             return nil, other, 'may lack jobs: Redis lost the group, or it expired. Submit them again in a new group'
         end
     end
@@ -394,14 +393,14 @@ local function with_results(id, packed, ids)
     local blob, bytes = joined and joined.blobs[1], joined and joined.size or 0
     checked = checked + #jobs / RESULTS_PER_CHECK
     for i, other in ipairs(jobs) do
-        local result, why = rare().result_of(other)
+        local result, why = job_results.result_of(other)
         if not result then
             return nil, other, why
         end
         bytes = bytes + result.bytes
         if result.blob and #jobs == 1 then
             blob = result.blob
-            links().add_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
+            links.add_blobs(id, cjson.encode({blobs = {blob}}), '+inf')
         elseif result.blob or bytes > JOINED_BYTES or #jobs > JOINED_JOBS then
             return nil
         end
@@ -434,14 +433,14 @@ local function release(id)
         end
     end
     packed = string.gsub(packed, ',"after":"[^"]*"', '', 1)
-    rare().outbox_drop(id)
+    outbox_entries.drop(id)
     call('MSET', 'in:' .. id, packed, 'ob:' .. id, packed)
     if call('HEXISTS', key, 'message') == 1 then
         call('HSET', key, 'message', packed)
     end
     call('HDEL', key, 'waits')
     call('HSET', key, 'queued', now)
-    rare().outbox_add(id, now)
+    outbox_entries.add(id, now)
     local kind, placed = unpack(call('HMGET', key, 'kind', 'placed'))
     transition.index(id, kind, now, '1', placed)
     publish('millrace:outbox', '')
@@ -454,7 +453,7 @@ local function check_job(id)
     if r[1] ~= 'pending' or not r[2] then
         return
     end
-    links().need_predecessors(id, '+inf') -- release 0.2.0 may have made the record
+    links.need_predecessors(id, '+inf') -- release 0.2.0 may have made the record
     for other in string.gmatch(r[2], '[^,]+') do
         local how, key = state_of(other)
         if how == 'live' then

@@ -14,7 +14,7 @@ import requests
 
 from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import IS_SANITIZED, eventually, refused
-from store_scripts import KIND, make_pending, script_text, server, store  # noqa: F401  (some are fixtures)
+from store_scripts import KIND, make_pending, run_script, server, store  # noqa: F401  (some are fixtures)
 from timing import release, start_holding_worker
 
 
@@ -282,7 +282,7 @@ def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store)
     for _ in range(20):
         store.r.delete("events")
         with store.r.pipeline() as pipe:
-            pipe.eval(script_text("events"), 0, store.epoch, "", 10)
+            run_script(pipe, "events", store.epoch, "", 10)
             pipe.xadd("events", {"job": "first"})
             start = pipe.execute()[0][1]
         assert store.call("events", start, 10)[3].endswith(" first\n")

@@ -251,5 +251,5 @@ def test_a_hundred_thousand_live_jobs_are_walked_without_holding_anybody_up(flee
     assert report["ok"] is False and report["sum_ok"] and report["kinds"]["hash"]["live"] == count + 1
     assert all(each["suspected"] for each in report["exceptions"]) and len(report["exceptions"]) == 500
     assert report["more"] == count - 500
-    calls = store.info("commandstats")["cmdstat_evalsha"]["calls"]
+    calls = store.info("commandstats")["cmdstat_fcall"]["calls"]
     assert calls > count / 1000 and spent / calls < 0.010, (calls, spent)

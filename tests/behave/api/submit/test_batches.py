@@ -275,7 +275,7 @@ def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(r
     calls = {name: stats["calls"] for name, stats in store.info("commandstats").items()}
     saves = calls.get("cmdstat_zmscore", 0) + store.zcard("work:spares:fresh")  # of spare copies
     # Even if the confirms come one by one.
-    assert calls["cmdstat_evalsha"] - saves < 1500 and calls["cmdstat_hset"] - saves < 2500
+    assert calls["cmdstat_fcall"] - saves < 1500 and calls["cmdstat_hset"] - saves < 2500
 
     def published():
         return re.search(r"confirm_seconds_count (\d+)", fleet.call("GET", "/metrics").text)[1]
@@ -284,7 +284,7 @@ def test_the_jobs_of_a_batch_share_script_calls_and_a_repeat_publishes_nothing(r
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("loss", ["script_flush", "flushall"])
+@pytest.mark.parametrize("loss", ["function_flush", "flushall"])
 def test_all_jobs_of_a_shared_call_are_sent_again_if_redis_has_lost_its_scripts_or_its_epoch(renewed_fleet, loss):
     getattr(renewed_fleet.servers.store(), loss)()
     for answer in send(renewed_fleet, [large_jobs(20)]):

@@ -10,7 +10,7 @@ import pytest
 import requests
 
 from harness import eventually, refused
-from store_scripts import script_text
+from store_scripts import function_of
 from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT
 
 
@@ -276,7 +276,7 @@ def test_who_waits_is_answered_by_what_is_told_of_the_end(fleet, side, asks):
     """Each call asks the store once, when it begins to wait; the end brings the record, and a result that is short."""
     import concurrent.futures
 
-    get = hashlib.sha1(script_text("get").encode()).hexdigest()
+    get = function_of("get")
     blockers = [fleet.submit("spin", seconds=60) for _ in range(2)]
     for blocker in blockers:
         fleet.wait_state(blocker, "in-progress")
