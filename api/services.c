@@ -389,6 +389,7 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                        .fetched_max = s->fetched_max,
                                        .hold_ms = s->hold_s * 1000,
                                        .is_relaxed = s->durability == DURABILITY_RELAXED,
+                                       .may_fence = true,
                                        .tls = tls};
     const struct store_config replica = {.url = s->redis_read_url, .is_replica = true, .tls = tls};
     enum err                  e = store_open(gw->loop, &store, &events, gw, &gw->store, why);

@@ -155,6 +155,7 @@ static void on_store(void *ctx, bool is_up)
         return;
     }
     slots_wake(ctx);
+    consumers_tick(ctx, mono_ms());
     offer_tick(ctx, mono_ms());
 }
 

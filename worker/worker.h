@@ -409,6 +409,7 @@ struct worker {
     int64_t         broker_us;      /* the shortest time that a queue took to confirm a consumer; 0: not known */
     bool            is_prefetch_suspended, is_reporting_lanes, is_paused[KIND_COUNT];
     bool            knows_pauses; /* a heartbeat was answered. Bundles wait for that, as they run without a claim */
+    bool            awaits_format; /* a slot has started no consumer because of store_awaits_format */
     int64_t         ready[KIND_COUNT]; /* the last known depth, less the messages taken since; < 0: unknown */
     int64_t        *depths;            /* owned: the same by queue; 0 for unused lanes */
     int64_t         poll_ms;           /* the interval between polls of the depths */

@@ -224,7 +224,7 @@ static bool is_allowed(struct store *s, const redisReply *r)
     return false;
 }
 
-static void ask_epoch(struct store *s);
+static void call_boot(struct store *s, bool fences);
 
 static void on_loaded(redisAsyncContext *, void *reply, void *data)
 {
@@ -236,30 +236,52 @@ static void on_loaded(redisAsyncContext *, void *reply, void *data)
         store_lose(s, "this Redis is full, and cannot load the functions of this release; raise its maxmemory");
     else if ((is_error(reply, "ERR Library") && strstr(((redisReply *)reply)->str, "exists")) ||
              accepted(s, reply)) /* another program may have been faster */
-        ask_epoch(s);
+        call_boot(s, false);
+}
+
+/* Nothing that the program holds can be settled any more, so it ends as in a crash, which the fleet survives. */
+static void stop_for_format(const struct store *s, const char *reason)
+{
+    log_event(EVENT_STORE_TOO_NEW, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port),
+              LOG_TEXT("reason", reason));
+    log_flush();
+    _Exit(2);
 }
 
 static void on_boot_called(redisAsyncContext *ac, void *reply, void *data)
 {
     struct store *s = data;
+    bool          is_to_fence = s->config.may_fence && is_error(reply, OLD_FORMAT);
 
-    if (s->link && is_error(reply, NO_FUNCTION))
+    if (!s->link)
+        return;
+    if (is_error(reply, NO_FUNCTION))
         redisAsyncCommand(ac, on_loaded, s, "FUNCTION LOAD %s", library_text);
+    else if (is_error(reply, "NEWFORMAT"))
+        stop_for_format(s, ((redisReply *)reply)->str);
+    else if (is_to_fence && s->guard.risk) /* it would refuse the jobs that the older gateways accept */
+        store_lose(s, s->guard.risk);
+    else if (is_to_fence)
+        call_boot(s, true);
     else if (is_allowed(s, reply))
         on_booted(ac, reply, s);
 }
 
+static void call_boot(struct store *s, bool fences)
+{
+    redisAsyncCommand(link_context(s->link), on_boot_called, s, "FCALL boot_%s 0 %s %s %d", library_id, s->run_id,
+                      s->epoch_text, fences);
+}
+
 static void ask_epoch(struct store *s)
 {
-    redisAsyncContext *ac = link_context(s->link);
-
     store_expect(s);
-    if (s->config.is_replica) {
-        redisAsyncCommand(ac, on_maker, s, "GET run_id");
-        redisAsyncCommand(ac, on_booted, s, "GET epoch");
-    } else {
-        redisAsyncCommand(ac, on_boot_called, s, "FCALL boot_%s 0 %s %s", library_id, s->run_id, s->epoch_text);
+    if (!s->config.is_replica) {
+        call_boot(s, false);
+        return;
     }
+    redisAsyncCommand(link_context(s->link), on_maker, s, "HGET run_id id");
+    redisAsyncCommand(link_context(s->link), on_booted, s, "GET epoch");
 }
 
 static void on_info(redisAsyncContext *ac, void *reply, void *data)

@@ -27,6 +27,7 @@ extern const char *const script_names[SCRIPT_COUNT];
 extern const char        library_id[], library_text[]; /* a script's function is NAME_ID, or NAME_replay_ID */
 
 #define NO_FUNCTION "ERR Function not found"
+#define OLD_FORMAT "OLDFORMAT"
 
 /* ---- url.c ------------------------------------------------------------- */
 
@@ -376,6 +377,7 @@ struct store {
     int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */
     char             epoch_text[24];
     char             run_id[48];
+    bool             is_not_waiting; /* the last connect has ended, and not with OLD_FORMAT */
 
     struct call_list sent;    /* on the connection, in order */
     struct call_list waiting; /* for the end of a boot */

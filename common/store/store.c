@@ -17,6 +17,7 @@
 
 #include "common/log.h"
 #include "common/store/internal.h"
+#include "common/str.h"
 
 #define SILENCE_MS 3000
 #define LATE_MS 500 /* a timer that comes so late tells of this process, not of the server */
@@ -158,6 +159,7 @@ static void on_lost(struct store *s, const char *why)
     s->phase = PHASE_AWAY;
     s->is_connected = false;
     s->was_up = false;
+    s->is_not_waiting = !starts_with(why, OLD_FORMAT);
     if (was_up)
         held_on_lost(s);
     if (store_is_holding(s) && s->failures > HOLDING_FAILURES_MAX)
@@ -193,6 +195,8 @@ void store_lose(struct store *s, const char *why)
     link_close(link);
 }
 
+bool store_awaits_format(const struct store *s) { return !s->is_not_waiting; }
+
 void store_set_up(struct store *s)
 {
     struct call_list waiting = s->waiting;
@@ -200,7 +204,7 @@ void store_set_up(struct store *s)
     bool             was_up = s->was_up;
 
     s->phase = PHASE_UP;
-    s->was_up = true;
+    s->was_up = s->is_not_waiting = true;
     s->failures = 0;
     forget_addresses(s);
     if (!was_up) {

@@ -185,6 +185,7 @@ struct store_config {
     int64_t     hold_ms;     /* the longest outage for store_held */
     bool        is_relaxed;  /* no answer waits for a replica, and no setting of Redis is a risk */
     bool        is_replica;  /* only for store_read; up while it follows its primary, whose epoch it reports */
+    bool        may_fence;   /* a gateway: it takes over the data of an older format (lua/lib/formats.lua) */
 
     struct tls_files tls; /* for rediss, borrowed */
 };
@@ -201,6 +202,9 @@ bool    store_is_late(const struct store *s, int64_t ms); /* a reply has been pe
 int     store_ring_percent_full(const struct store *s);   /* beyond 100, a replay would lack some writes */
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
+
+/* Whether the data has an older format, which a gateway must migrate; also until the first connect has ended. */
+bool store_awaits_format(const struct store *s);
 
 #define STORE_RECONNECT_MS 7000 /* for every program to reconnect and replay after an outage, as in boot.lua */
 #define STORE_SETTLING_MS (STORE_RECONNECT_MS + 1000) /* with a margin, for deadlines */

@@ -89,6 +89,17 @@
   tasks:
     - ansible.builtin.import_role: {name: millrace, tasks_from: gateway}
 
+# Workers of a newer format wait until a gateway has migrated the data.
+- name: Workers are ready
+  hosts: workers
+  become: true
+  gather_facts: false
+  tasks:
+    - name: The broker serves it
+      ansible.builtin.wait_for:
+        path: /run/millrace-worker/ready
+        timeout: 60
+
 # Only now do all programs know the three addresses, and keep their jobs in a failover.
 - name: From one Redis node to three
   hosts: *all_hosts

@@ -29,6 +29,7 @@ from fleet.joining.worker import JoinedWorker, warn
 
 # The passwords go only to the token's servers, and no port is opened on the network.
 IGNORED = ("MILLRACE_GATEWAY_URL", "MILLRACE_TLS_GATEWAY_CA_FILE", "MILLRACE_LISTEN")
+FIRST_OF_FORMAT = [0, 7]  # the first release with the format of common/store/lua/lib/formats.lua
 STDIN = "/dev/stdin"
 NO_ARGUMENT = "a token is never an argument, because all users can see those: use --token @FILE, or --token - for stdin"
 
@@ -147,9 +148,11 @@ def _connect(token: Token, program: str) -> Token:
     if asked.returncode:
         raise Refused(f"{program} does not run here: {asked.stderr.strip()}")
     gateway, version = search.wait(), asked.stdout.split()[-1]
+    if [int(number) for number in re.findall(r"[0-9]+", gateway.version)] < FIRST_OF_FORMAT:
+        raise Refused(f"the fleet has Millrace {gateway.version}, whose data this machine's {version} cannot use; "
+                      "upgrade the fleet first")
     if gateway.version != version:
-        warn(f"the fleet has Millrace {gateway.version}, and this machine has {version}. An older worker fails jobs "
-             "that need a newer feature, so upgrade joined machines first, and then the fleet")
+        warn(f"the fleet has Millrace {gateway.version}, and this machine has {version}; upgrade the older one")
     for text in gateway.warnings:
         warn(text)
     return token._replace(hosts=[gateway.host])

@@ -25,7 +25,6 @@ from burst import Burst  # noqa: E402
 from faults import MODES, choose_faults, matches  # noqa: E402
 from fleet.process import adopt_orphans  # noqa: E402
 from joining_faults import other_python  # noqa: E402
-from program_faults import previous_release  # noqa: E402
 from leftovers import Leftovers  # noqa: E402
 from loads import LOADS  # noqa: E402
 from machine import Machine  # noqa: E402
@@ -55,8 +54,6 @@ def main():
     faults = choose_faults(modes, options.faults, options.without)
     if not faults and options.faults != "none":
         sys.exit(f"chaos: no fault is left of: {', '.join(fault.name for fault in choose_faults(modes))}")
-    if "last-release" in modes:
-        previous_release()  # build it now rather than during a burst
     if any(fault.name.startswith("joiner") for fault in faults):
         other_python()  # likewise
     faulthandler.register(signal.SIGUSR1)  # SIGUSR1 prints the stack of every thread

@@ -31,7 +31,6 @@ MODES = {  # options of ./run chaos
     "buckets": "an S3 server holds the blobs and many inputs and outputs, and has faults too",
     "sentinel": "three Redis nodes with Sentinel, which are killed, cut off and restarted",
     "data-loss": "also faults that destroy an only copy: Redis is emptied, blobs are truncated",
-    "last-release": "programs of the last release replace some of the new ones",
 }
 SENTINEL = ("sentinel",)
 
@@ -42,7 +41,6 @@ FAULTS = (
     Fault("worker-frozen", 2, 0.5, 9, program_faults.frozen("worker")),
     Fault("worker-ended", 3, 0, 1, program_faults.ended("worker")),
     Fault("worker-clock-jumped", 1, 2, 5, program_faults.clock_jumps("worker")),
-    Fault("worker-of-release-before", 8, 3, 8, program_faults.previous_release_runs("worker"), "last-release"),
     Fault("joiner-drained", 3, 2, 8, joining_faults.joins(joining_faults.drained), "root"),
     Fault("joiner-cancelled", 3, 2, 10, joining_faults.joins(joining_faults.cancelled)),
     Fault("joiner-killed", 2, 2, 10, joining_faults.joins(joining_faults.killed)),
@@ -56,7 +54,6 @@ FAULTS = (
     Fault("gateway-frozen", 2, 0.5, 5, program_faults.frozen("gateway")),
     Fault("gateway-ended", 2, 0, 1, program_faults.ended("gateway")),
     Fault("gateway-clock-jumped", 1, 2, 5, program_faults.clock_jumps("gateway")),
-    Fault("gateway-of-release-before", 8, 3, 8, program_faults.previous_release_runs("gateway"), "last-release"),
     Fault("link-cut", 6, 0, 0.5, link_faults.cut),
     Fault("link-frozen", 3, 0.5, 8, link_faults.degraded("frozen", True)),
     Fault("link-half-open", 3, 0.5, 8, link_faults.degraded("black_hole", True)),

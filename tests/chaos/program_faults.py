@@ -7,7 +7,6 @@ import glob
 import os
 import re
 import signal
-import sys
 import time
 from pathlib import Path
 
@@ -15,10 +14,6 @@ import psutil
 
 from harness import REPOSITORY, Program
 from fleet.process import children_of
-
-sys.path.insert(0, os.path.join(REPOSITORY, "tests", "compat"))
-
-import versions  # noqa: E402
 
 POINT = re.compile(r'FAULT_POINT\("([a-z-]+)", 0\)')
 STEP = re.compile(r"^    STEP_([A-Z_]+),", re.MULTILINE)
@@ -199,26 +194,6 @@ def replaced(member, program):
     yield
     member.kill()
     member.start()
-
-
-@functools.cache
-def previous_release():
-    """The folder with the previous release's programs. The first call builds them, which may take minutes."""
-    return versions.programs(versions.versions()[-1])
-
-
-def previous_release_runs(role):
-    """Runs the previous release in place of one program, as during a rolling upgrade."""
-    def older(usual):
-        *within, path = usual.argv
-        env = {name: text for name, text in usual.env.items() if not name.startswith("MILLRACE_EXEC")}
-        return Program(usual.name, [*within, os.path.join(previous_release(), os.path.basename(path))], env, usual.log)
-
-    @contextlib.contextmanager
-    def fault(testbed, rng):
-        with exclusive(rng, members(testbed, role)) as member, replaced(member, older):
-            yield
-    return fault
 
 
 def clock_jumps(role):

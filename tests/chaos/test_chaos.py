@@ -155,14 +155,6 @@ def test_a_minute_with_losses_of_data_finds_only_what_they_excuse(tmp_path):
 
 
 @pytest.mark.part("long")
-@pytest.mark.timeout(3600)  # it may have to build that release
-def test_two_minutes_beside_the_last_release_find_no_problem(tmp_path):
-    ended = chaos(BUILD, tmp_path, "--minutes", "2", "--seed", FIXED_SEED, "--last-release")
-    assert_no_problem(ended)
-    assert "-of-release-before |" in ended.stdout
-
-
-@pytest.mark.part("long")
 def test_two_minutes_with_a_random_seed_find_no_problem(tmp_path, capsys):
     seed = os.environ.get("MILLRACE_TEST_SEED") or str(random.SystemRandom().randrange(10**9))
     with capsys.disabled():

@@ -283,20 +283,6 @@ def test_large_bundles_complete_and_dead_messages_are_replayed(user, version):
 
 
 @since(6)
-@pytest.mark.not_core
-def test_a_worker_that_starts_before_the_gateways_runs_the_large_bundles(user, version):
-    fleet, about = user.fleet, read(version, "bundles", "about.json")
-    jobs = {job: about["results"][job] for message in read(version, "bundles", "broker.json")["messages"]
-            if ".bundles" in message["queue"] for job in about["results"] if job in message["body"]}
-    load(fleet, version, "bundles")
-    fleet.start_worker(MILLRACE_KINDS="hash", MILLRACE_SLOTS=2, **delivery_steps.LARGE_BUNDLES)
-    eventually(lambda: any("bundle" in line for line in fleet.events("job-completed")), 60)
-    stored.start_gateways(fleet, version.folder, **delivery_steps.LARGE_BUNDLES)
-    assert len(jobs) > 3 * len(delivery_steps.SIZES)
-    assert_results(fleet, {"results": jobs})
-
-
-@since(6)
 def test_long_jobs_whose_messages_have_moved_continue_from_their_checkpoints(user, version):
     fleet, about = user.fleet, read(version, "long", "about.json")
     load(fleet, version, "long")

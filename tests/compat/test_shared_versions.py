@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A shared fleet of a released version is upgraded, and keeps its folder, token, invitations and joined machines.
+"""A shared fleet of a released version is upgraded, and keeps its folder, token and invitations.
 
 The folder and an invitation have keys, and a job in place belongs to its machine. So they are not recorded: the
 version's own programs make them here.
@@ -16,7 +16,7 @@ from harness import eventually
 from lab import HOME, open_lab
 
 DATA = ".millrace/fleet"
-UP = "millrace up --workers 0 --detach --pools default,spare"
+UP = "millrace up --workers 0 --detach"
 JOIN = "millrace join --token @token --slots 1"
 SWEEP = "millrace sweep --with table --with count.sh --collect out {} -- sh count.sh {{1}} ::: {}"
 SMALL_PROGRAMS = {"MILLRACE_PROGRAM_MAX": "8192"}  # so that the table is sent as data
@@ -42,7 +42,7 @@ def old(line):
 
 @pytest.mark.part("packages")
 @since(4)
-def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
+def test_folder_and_token_outlast_an_upgrade(lab):
     desk, node = lab.machines
     desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
     kept = {name: (desk.home / DATA / name).read_text() for name in ("token", "owner-key", "tls/authority.pem")}
@@ -57,13 +57,11 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
     def collected(line):
         return desk.sh(f"rm -rf out && {line} && cat out/*").strip()
 
-    not_upgraded = node.start(old(f"{JOIN} --pool spare")).wait_for("joined https")
-    upgraded = node.start(JOIN).wait_for("joined https")
-    assert (f"the fleet has Millrace {before}, and this machine has {now}" in upgraded.output()) == (before != now)
-    assert fleet_version() == before
+    not_upgraded = node.start(old(JOIN)).wait_for("joined https")
+    assert "upgrade the fleet first" in node.try_sh(JOIN).stderr and fleet_version() == before
     assert collected(old(SWEEP.format("", "first"))) == "first 5000"
-    upgraded.terminate()
-    assert upgraded.exit_status() == 0
+    not_upgraded.terminate()
+    assert not_upgraded.exit_status() == 0
     desk.sh(old(SWEEP.format("--name waiting --detach", "second")))
 
     desk.sh(f"millrace down && {UP} --share={desk.address}", **SMALL_PROGRAMS)
@@ -72,12 +70,7 @@ def test_folder_and_token_outlast_an_upgrade_and_a_rollback(lab):
     said = node.start(JOIN).wait_for("joined https").output()
     assert "the fleet has" not in said and "token" not in said
     assert collected("millrace results waiting --wait --collect out") == "second 5000"
-    assert collected(SWEEP.format("--param pool=spare", "third")) == "third 5000"
-    assert not_upgraded.is_alive()
-
-    desk.sh("millrace down")
-    desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
-    assert collected(old(SWEEP.format("", "fourth"))) == "fourth 5000"
+    assert collected(old(SWEEP.format("", "third"))) == "third 5000"
     desk.sh("millrace audit")
 
 

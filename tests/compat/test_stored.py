@@ -6,7 +6,6 @@ version's recording (record.py) into fresh servers, as if its fleet had just los
 
 import json
 import os
-import re
 import subprocess
 import sys
 
@@ -17,7 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import recording  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
-from harness import BUILD, TERMINAL, eventually  # noqa: E402
+from harness import BUILD, eventually  # noqa: E402
 
 WHAT_TO_DO = """
 
@@ -83,7 +82,7 @@ def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, versio
     for _ in range(2):
         for state in {state for state, _ in jobs}:
             assert listed(f"&state={state}") == [job for job in jobs if job[0] == state], WHAT_TO_DO
-        eventually(lambda: (version.is_since(2) or store.exists("unlisted")) and not store.exists("works"))
+        eventually(lambda: not store.exists("works") and not store.hexists("run_id", "relisting"))
 
 
 def test_a_repeated_request_returns_the_stored_job(fleet, version, about):
@@ -177,23 +176,9 @@ def test_every_job_ends_with_its_result(fleet, version, about):
     finish_everything(fleet, version, about)
 
 
-def bundled_hashes(version):
-    """The ids in the first bundle queue. Also asserts that the recording has messages in each type of queue."""
-    messages = recording.read_json(os.path.join(version.folder, "broker.json"))["messages"]
-    queues = {re.sub("^millrace.|.[0-9]+$", "", message["queue"]) for message in messages}
-    assert {"due", "delay", "hash.lane", "hash.bundles", "hash.bundles.lane"} <= queues
-    assert queues & {"matrix.bundles", "matrix.bundles.lane"}  # the first lane has no suffix
-    return [job for message in messages if message["queue"] == "millrace.hash.bundles"
-            for job in re.findall('"id":"([^"]+)"', message["body"])]
-
-
 def test_every_job_ends_with_its_result_if_a_worker_starts_first(loaded, version, about):
-    """The worker consumes bundles and lanes itself. After an outage it consumes a lane only once a gateway has seen
-    messages in it."""
-    loaded.start_worker(MILLRACE_SLOTS=2)
-    if version.is_since(2):
-        jobs, store = bundled_hashes(version), loaded.servers.store()
-        eventually(lambda: all(store.hget(f"job:{job}", "state") in TERMINAL for job in jobs), 60)
+    worker = loaded.start_worker(wait=False, MILLRACE_SLOTS=2)
+    assert "format 6" in eventually(lambda: worker.events("store-down"), 60)[0]["reason"]
     stored.start_gateways(loaded, version.folder)
     finish_everything(loaded, version, about)
 

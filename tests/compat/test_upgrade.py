@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Old and new programs work together: a fleet is upgraded under load, one program at a time, and loses nothing.
+"""A fleet is upgraded under load, one program at a time, and loses nothing.
 
 The old programs are built from their commit (versions.py)."""
 
@@ -182,16 +182,15 @@ class Maps:
         self.count += FILES
 
 
-def replace(running, programs):
-    """Stops the program with SIGTERM and restarts it from another folder, with the same settings and port."""
+def replace(running):
+    """Stops the program with SIGTERM and restarts it from this build, with the same settings and port."""
     running.sigterm()
-    assert running.wait(60) == 0
-    running.program.argv[0] = os.path.join(programs, os.path.basename(running.program.argv[0]))
+    running.wait(120)
+    running.program.argv[0] = os.path.join(BUILD, os.path.basename(running.program.argv[0]))
     running.start()
-    running.wait_ready(60)
 
 
-def assert_nothing_lost_or_doubled(fleet, count):
+def assert_nothing_lost_or_doubled(fleet, count, attempts_max):
     """`count` is the number of jobs that the clients submitted. All must have ended."""
     jobs = fleet.assert_adds_up()
     assert jobs["accepted"] == jobs["completed"], jobs
@@ -201,7 +200,7 @@ def assert_nothing_lost_or_doubled(fleet, count):
         records += page["jobs"]
     assert len(records) == jobs["accepted"]
     assert len([record for record in records if "parent" not in record]) == count  # the others are tiles
-    repeated = [record for record in records if record["losses"] or record["attempt"] != 1]
+    repeated = [record for record in records if record["losses"] or record["attempt"] > attempts_max]
     assert not repeated, repeated[:3]
     hashes = [record["id"] for record in records if record["kind"] == "hash"]
     pulled = [item["id"] for _ in range(len(hashes) // 1000 + 1) for item in fleet.pull()]
@@ -212,21 +211,45 @@ def assert_nothing_lost_or_doubled(fleet, count):
 
 @pytest.mark.part("packages")
 @pytest.mark.long_form
-def test_upgrade_and_rollback_under_load_lose_no_job(fleet, old, about, tmp_path):
-    """Replaces workers and gateways alternately, so that old and new versions meet in both directions."""
+@pytest.mark.parametrize("order", ["workers first", "a gateway first"])
+def test_an_upgrade_under_load_loses_no_job(fleet, old, about, tmp_path, order):
+    """The first is the order of the manual, in which the fence interrupts no job."""
+    def await_rounds():
+        goals = [(client, client.rounds + 1 + ROUNDS) for client in clients]  # one round is already in progress
+        eventually(lambda: all(client.has_done(rounds) for client, rounds in goals), deadline=2 * DEADLINE * ROUNDS,
+                   what="more rounds of each client")
+
     fleet.build = old
-    members = [start() for start in (fleet.start_worker, fleet.start_gateway) * 2]
-    urls = [gateway.url for gateway in fleet.gateways]
+    gateways = [fleet.start_gateway() for _ in range(2)]
+    workers = [fleet.start_worker(MILLRACE_GRACE_SECONDS=60 if order == "workers first" else 1) for _ in range(2)]
+    urls = [gateway.url for gateway in gateways]
     work = Jobs(urls, about), Maps(urls, (old, BUILD), tmp_path)
     clients = [Load(each) for each in work]
     for client in clients:
         client.start()
-    for programs in (BUILD, old):
-        for running in members:
-            replace(running, programs)
-            goals = [(client, client.rounds + 1 + ROUNDS) for client in clients]  # one round is already in progress
-            eventually(lambda goals=goals: all(client.has_done(rounds) for client, rounds in goals),
-                       deadline=DEADLINE * ROUNDS, what="more rounds of each client")
+    await_rounds()
+    for running in [*workers, *gateways] if order == "workers first" else [gateways[0], *workers, gateways[1]]:
+        replace(running)
+        if running in gateways:
+            running.wait_ready(60)
+    await_rounds()
     for client in clients:
         client.stop()
-    assert_nothing_lost_or_doubled(fleet, sum(each.count for each in work))
+    assert_nothing_lost_or_doubled(fleet, sum(each.count for each in work), 1 if order == "workers first" else 2)
+
+
+@pytest.mark.part("packages")
+def test_the_fence_stops_old_programs_and_their_job_runs_again_without_a_loss(fleet, old):
+    fleet.build = old
+    gateway, worker = fleet.start_gateway(), fleet.start_worker(MILLRACE_KINDS="spin", MILLRACE_LEASE_SECONDS=3)
+    assert fleet.call("POST", "/kinds/image/pause").ok
+    job = fleet.submit("spin", seconds=600)
+    fleet.wait_state(job, "in-progress")
+    fleet.build = BUILD
+    fleet.gateways[:] = fleet.start_gateway(), gateway
+    assert fleet.servers.store().hkeys("paused") == ["image"]
+    eventually(lambda: all("WRONGTYPE" in str(one.events("store-down")) for one in (gateway, worker)), 60)
+    worker.kill9()
+    fleet.start_worker(MILLRACE_KINDS="spin")
+    eventually(lambda: fleet.job(job)["attempt"] == 2, DEADLINE)
+    assert (fleet.job(job)["losses"], fleet.job(job)["errors"]) == (0, 0)

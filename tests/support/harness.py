@@ -337,7 +337,7 @@ class Servers:
         store = self.store()
         flush = store.pipeline().flushall()
         if is_used:
-            flush.mset({key: store.get(key) for key in ("epoch", "run_id")})
+            flush.set("epoch", store.get("epoch")).hset("run_id", mapping=store.hgetall("run_id"))
         flush.execute()
         try:
             empty_broker(self, is_used)

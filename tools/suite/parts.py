@@ -44,8 +44,9 @@ LAST_VERSION = (Path(__file__).parents[2] / "tests/compat/versions.txt").read_te
 CI = ("deploy/packaging/test_package.py", "deploy/packaging/test_python_package.py",
       "deploy/kubernetes/test_manifests.py", "deploy/kubernetes/test_network.py", "deploy/kubernetes/test_schemas.py",
       "deploy/kubernetes/test_scaling.py", "deploy/chart/test_helm.py", "deploy/chart/test_helm_drift.py",
-      f"compat/test_upgrade.py::test_upgrade_and_rollback_under_load_lose_no_job[v{LAST_VERSION}]",
-      f"compat/test_shared_versions.py::test_folder_and_token_outlast_an_upgrade_and_a_rollback[v{LAST_VERSION}]",
+      f"compat/test_upgrade.py::test_an_upgrade_under_load_loses_no_job[v{LAST_VERSION}-workers first]",
+      "compat/test_upgrade.py::test_the_fence_stops_old_programs_and_their_job_runs_again_without_a_loss",
+      f"compat/test_shared_versions.py::test_folder_and_token_outlast_an_upgrade[v{LAST_VERSION}]",
       "compat/test_shared_versions.py::test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade"
       f"[v{LAST_VERSION}]",
       "docs", "behave/page",

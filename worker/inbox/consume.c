@@ -127,18 +127,26 @@ void consumers_on_step(struct worker *w)
 
 bool consumers_await_depths(const struct worker *w) { return w->depths_due_ms; }
 
-void consumers_end_wait(struct worker *w)
+static void start_consumers(struct worker *w)
 {
-    w->depths_due_ms = 0;
     for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
         consumers_slot(s);
 }
 
+void consumers_end_wait(struct worker *w)
+{
+    w->depths_due_ms = 0;
+    start_consumers(w);
+}
+
 void consumers_tick(struct worker *w, int64_t now_ms)
 {
+    if (w->awaits_format && !store_awaits_format(w->store)) {
+        w->awaits_format = false;
+        start_consumers(w);
+    }
     if (lanes_end_rests(w, now_ms)) {
-        for (struct slot *s = w->slots; s < w->slots + w->slot_count; s++)
-            consumers_slot(s);
+        start_consumers(w);
         consumers_on_up(w, broker_consumer_is_up(w->broker)); /* idle consumers may return from other queues */
     }
     if (now_ms < w->check_ms || w->phase != PHASE_SERVING || !broker_consumer_is_up(w->broker) ||
@@ -188,6 +196,10 @@ void consumers_slot(struct slot *s)
     if (c->role != CHANNEL_SLOT || c->state != CHANNEL_IDLE || s->step != STEP_FREE || w->phase != PHASE_SERVING ||
         consumers_await_depths(w))
         return;
+    if (store_awaits_format(w->store)) { /* it could hold a message for as long as the older fleet runs */
+        w->awaits_format = true;
+        return;
+    }
     kind = consume_pick_first(look(s, &outlook), c->kind);
     if (kind < 0 && w->is_paused[c->kind] && !child_is_failing(slot_child(s, c->kind)))
         channel_set_served(w, c, true); /* as if the pause had come after the consumer */

@@ -17,7 +17,7 @@ from harness import eventually, refused
 from output_jobs import write_commands
 from proxy import Proxy
 from replica import Replica
-from store_scripts import SCRIPTS, as_resp, function_of, refusing
+from store_scripts import as_resp, function_of, load_library, refusing, run_script
 
 ENQUEUE = "/enqueue?iterations=1"
 LINES = json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "1-3"}) + "\n"
@@ -313,8 +313,8 @@ def test_after_a_failover_requests_wait_for_the_replays_of_other_programs(server
         outage.await_held(1)
         replica.promote()
         new = redis.Redis(port=replica.port)
-        boot = SCRIPTS["boot"].read_text()
-        new.pipeline().eval(boot, 0, new.info()["run_id"]).persist("settling").execute()  # no time limit
+        load_library(new)
+        run_script(new.pipeline(), "boot", new.info()["run_id"], "").persist("settling").execute()  # no time limit
         outage.link.target = replica.port
         outage.end()
         eventually(lambda: new.info("commandstats").get("cmdstat_fcall", {"calls": 0})["calls"] > 100, deadline=30)
@@ -409,7 +409,7 @@ def test_a_stream_of_results_breaks_off_if_a_failover_would_repeat_a_line(server
     lines = fleet.call("GET", f"/groups/{group.id}/results?follow=1", stream=True).iter_lines(1)
     assert json.loads(next(lines))["id"] == first
     outage.begin()
-    store.set("run_id", "of the old primary")
+    store.hset("run_id", "id", "of the old primary")
     if lost != "nothing":
         store.delete(f"set-ends:{group.id}")
     if lost == "group":

@@ -181,7 +181,6 @@ def test_later_job_with_the_same_id__is_not_taken_for_pulled(store):
     store.pull()
     pass_time(store)
     store.r.delete(f"job:{first.id}")
-    store.r.hincrby("unlisted", f"completed:{KIND}", 1)
     second = done(store, id=first.id)
     refuse(store)
     assert store.state(second) == "completed"

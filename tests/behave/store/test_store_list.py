@@ -126,7 +126,7 @@ def test_a_cursor_whose_job_has_gone_stands_where_it_stood(store):
     assert cursor[1] == ids[2]
     store.cancel(next(job for job in jobs if job.id == ids[2]))
     store.r.delete(f"job:{ids[2]}")
-    store.r.zrem("jobs", ids[2])
+    store.r.zrem("jobs", ids[2]), store.r.zrem(f"listed:{KIND}", ids[2])
     assert lists(store, score=cursor[0], last=cursor[1])[0] == ids[3:]
     assert store.r.zcard("jobs") == 4
 
@@ -173,11 +173,13 @@ def test_what_is_sought_is_found_at_once_behind_many_others(store):
     assert len(lists(store, state="pending", chunk=100)[0]) > 5
 
 
-# ---- programs of version 1, which do not know the index -----------------------------------------------
+# ---- the data of release 0.1.0, which lacks the index -----------------------------------------------
 
-def undo_index(store, *jobs):
-    """As if a program of version 1 had ended these jobs, or all."""
-    store.r.zrem(f"listed:{KIND}", *[job.id for job in jobs]) if jobs else store.r.delete(f"listed:{KIND}", "unlisted")
+def take_over(store, *unlisted):
+    """As if release 0.1.0 had ended these jobs, or all. Then a gateway fences it out."""
+    store.r.zrem(f"listed:{KIND}", *[job.id for job in unlisted]) if unlisted else store.r.delete(f"listed:{KIND}")
+    store.r.set("run_id", store.run_id)
+    store.boot(fence=1)
 
 
 def work(store, name=None):
@@ -191,42 +193,37 @@ def work(store, name=None):
 
 def test_jobs_of_an_older_version_are_found_before_and_after_the_index_is_made(store):
     expected, every = in_each_state(store)
-    undo_index(store)
+    take_over(store)
     for is_made in (False, True):
         for state, ids in expected.items():
             assert everything(store, state=state, chunk=7) == ids, (state, is_made)
         assert everything(store, kind=KIND, chunk=7) == every
         assert bool(lists(store, state="cancelled", chunk=3)[0]) == is_made, "by the index, or job by job"
-        assert work(store) == ("" if is_made else "list")
+        assert work(store) == ("" if is_made else "migrate")
 
 
 def test_the_index_is_made_in_steps_and_not_believed_meanwhile(store):
     old_jobs(store, 1500, is_there=True)
     failed = everything(store, state="failed", limit=1000, chunk=1000)
-    undo_index(store)
-    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"]
-    assert store.call("tasks", DAY, 0) == ["ok", 0, ""], "another gateway leaves it alone"
-    assert everything(store, state="failed", limit=1000, chunk=1000) == failed and len(failed) == 1500
-    store.r.zadd("works", {"list": 1})
-    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"], "and goes on when the first one has died"
-    assert work(store, "list") == "list" and not store.r.exists("work:list", "works")
+    take_over(store)
+    while store.r.exists("works"):
+        assert store.call("tasks", DAY, 0)[2] == "migrate"
+        assert store.call("tasks", DAY, 0) == ["ok", 0, ""], "another gateway leaves it alone"
+        assert everything(store, state="failed", limit=1000, chunk=1000) == failed and len(failed) == 1500
+        store.r.zadd("works", {"migrate": 1}, xx=True)  # and goes on when the first one has died
+    assert store.r.zcard(f"listed:{KIND}") == 1500
 
 
-def test_what_an_old_program_ends_while_the_index_is_made_is_found_in_the_next_round(store):
-    late = make_pending(store)
-    old_jobs(store, 1000, is_there=True)
-    undo_index(store)
-    assert store.call("tasks", DAY, 0) == ["ok", 1, "list"]
-    job = Job(store)
-    job.created = 1
-    store.create(job), store.accept(job), store.cancel(job)
-    undo_index(store, job)
-    assert work(store, "list") == "list"
-    assert everything(store, state="cancelled", limit=1000, chunk=1000) == [job.id]
-    assert work(store) == "" and store.r.zscore("works", "list") > store.now() + 50_000, "not without a pause"
-    store.r.zadd("works", {"list": 1})
-    assert work(store) == "list" and work(store) == ""
-    assert lists(store, state="cancelled", chunk=3)[0] == [job.id] and late
+def test_the_migration_pauses_while_redis_is_full(store):
+    old_jobs(store, 10, is_there=True)
+    take_over(store)
+    store.r.config_set("maxmemory", 1)
+    try:
+        assert work(store) == "migrate" and not store.r.exists(f"listed:{KIND}")
+    finally:
+        store.r.config_set("maxmemory", 0)
+    assert store.r.zadd("works", {"migrate": 1}, xx=True, ch=True) and work(store) == "migrate"
+    assert store.r.zcard(f"listed:{KIND}") == 10
 
 
 def test_a_failed_job_that_an_old_gateway_retried_is_pending_and_not_failed(store):
@@ -236,6 +233,7 @@ def test_a_failed_job_that_an_old_gateway_retried_is_pending_and_not_failed(stor
     stale = store.r.zscore(f"listed:{KIND}", job.id)
     store.call("retry", job.id)
     store.r.zadd(f"listed:{KIND}", {job.id: stale})
+    take_over(store, Job(store))
     for _ in range(2):
         assert everything(store, state="failed") == [other.id]
         assert everything(store, state="pending") == [job.id]
@@ -247,9 +245,8 @@ def test_jobs_that_an_old_leader_forgot_leave_the_index(store):
     old_jobs(store, 150)
     make_pending(store)
     store.r.zremrangebyrank("jobs", 0, 149)
-    for _ in range(2):
-        store.call("overdue", "g1", DAY)
-    assert store.r.zcard(f"listed:{KIND}") == 0 and store.r.hget("unlisted", f"failed:{KIND}") == b"150"
+    take_over(store, Job(store))
+    assert work(store) == "migrate" and store.r.zcard(f"listed:{KIND}") == 0
 
 
 # ---- few and many ---------------------------------------------------------------------------------------

@@ -10,10 +10,9 @@ import redis
 
 from harness import eventually, free_port
 from helm import CHART
-from manifests import ROOT
+from store_scripts import load_library, run_script
 
 SCRIPT = CHART / "files" / "redis" / "redis-node"
-BOOT = (ROOT / "common/store/lua/fleet/boot.lua").read_text()
 ADDRESSES = ("127.0.0.2", "127.0.0.3", "127.0.0.4")
 PASSWORD = 'a "pass\\word" $x'
 
@@ -105,7 +104,8 @@ class Nodes(list):
         def attempt():
             for node in among or self:
                 with contextlib.suppress(redis.RedisError):
-                    node.client.eval(BOOT, 0, node.client.info("server")["run_id"])
+                    load_library(node.client)
+                    run_script(node.client, "boot", node.client.info("server")["run_id"], "")
                     node.client.sadd("values", value)
                     return node
             return None

@@ -153,8 +153,8 @@ class Store:
         self.run_id = "first-run"
         self.boot()
 
-    def boot(self):
-        self.epoch = run_script(self.r, "boot", self.run_id).decode()
+    def boot(self, fence=0):
+        self.epoch = run_script(self.r, "boot", self.run_id, "", fence).decode()
         return self.epoch
 
     def new_epoch(self):
@@ -278,13 +278,11 @@ class Store:
         self.audit_sets(found)
 
     def audit_listed(self, records):
-        """Each job that has ended is in the index of its state, which knows how many it lacks."""
+        """Each job that has ended is in the index of its state, and that has no others."""
         at = dict(self.r.zrange("jobs", 0, -1, withscores=True))
         for place, state in enumerate(("completed", "failed", "cancelled"), 1):
             index = dict(self.r.zrangebyscore(f"listed:{KIND}", place * 10**13, f"({(place + 1) * 10**13}", withscores=True))
-            field = f"{state}:{KIND}"
-            lacks = int(self.r.hget("count", field) or 0) - len(index)
-            assert lacks == int(self.r.hget("unlisted", field) or 0), state
+            assert index.keys() <= at.keys(), state
             for job in at.keys() & {job.encode() for job, (found, _) in records.items() if found == state}:
                 assert index.get(job) == place * 10**13 + at[job], state
 

@@ -81,6 +81,12 @@ def test_a_fleet_that_does_not_match_is_refused(stand_in, change, cause):
         join._connect(stand_in(**change), f"{BUILD}/millrace-worker")
 
 
+def test_a_fleet_of_an_older_format_is_refused(stand_in, monkeypatch):
+    monkeypatch.setattr(join, "FIRST_OF_FORMAT", [9, 10])
+    with pytest.raises(Refused, match="Millrace 9.9.9.*upgrade the fleet first"):
+        join._connect(stand_in(), f"{BUILD}/millrace-worker")
+
+
 def test_a_fleet_of_another_version_is_joined_with_a_warning(stand_in, capfd):
     token = stand_in()
     assert join._connect(token, f"{BUILD}/millrace-worker") == token

@@ -1,9 +1,11 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- boot(run_id, known): returns the epoch of this data set in this Redis process. Every client calls it first on a
+-- boot(run_id, known, fence): returns the epoch of this data set in this Redis process. Every client calls it first on a
 -- connection. known: the caller's last epoch, or ''.
 -- A new process may have lost the last seconds of data, and an empty one has lost everything: both start a new epoch.
 -- Only this script is called without the epoch.
+-- Data of another format is refused, with the code NEWFORMAT or OLDFORMAT. With fence 1, older programs are fenced out
+-- instead; TAKEOVER then means to call again soon.
 --
 -- Redis does not roll back a script that fails on a missing permission. So a user that lacks any permission of the
 -- scripts is refused here, with the ACL rules to add.
@@ -12,7 +14,7 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: ' ..
     'said schedule: schedules said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling ' ..
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
-    'quota:bytes: quota:waiting: work:cancel: work:found work:list worker: workers works ' ..
+    'quota:bytes: quota:waiting: work:cancel: work:found work:list work:takeover worker: workers works ' ..
     'work:spares work:spares:sizes work:spares:sums work:spares:fresh work:spares:batches work:lengths work:gaps:blobs ' ..
     'work:enqueued: work:enqueued-was: work:lost: work:repeated: work:request: ' ..
     'work:removed: work:removed-created work:removed-watch: work:resubmitted ' ..
@@ -25,7 +27,7 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'work:small-bundles ' ..
     'work:stale: work:slots: work:census:entries work:census:seen work:census:vanished work:size: work:unserved:'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..
-    'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
+    'HSETNX HSTRLEN INCRBY PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
     'ZREMRANGEBYSCORE ZREVRANGE ZREVRANK ZSCAN ZSCORE'
 -- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).
@@ -107,18 +109,41 @@ local rules = lacking()
 if rules ~= '' then
     return redis.error_reply('NOPERM this Redis user lacks rights that jobs need: ACL SETUSER its-name' .. rules)
 end
-local old, known = redis.call('GET', 'epoch'), ARGV[2] ~= '' and ARGV[2]
-if old and redis.call('GET', 'run_id') == ARGV[1] then
-    if known and ms_of(known) < ms_of(old) then -- an older program, or a new one on an empty Redis, has recorded no gap
+local format, run_id = formats.stored()
+local old, known = call('GET', 'epoch'), ARGV[2] ~= '' and ARGV[2]
+local is_older = format and format < formats.CURRENT
+local function refusal(code, remedy)
+    return redis.error_reply(string.format('%s Redis has data of format %d, and this program needs format %d. %s', code,
+                                           format, formats.CURRENT, remedy))
+end
+if format and format > formats.CURRENT then
+    return refusal('NEWFORMAT', 'Upgrade it, or restore a backup from before the upgrade')
+elseif is_older and ARGV[3] ~= '1' then
+    return refusal('OLDFORMAT', 'It waits until a gateway of its release has migrated the data')
+elseif is_older and not formats.pause_workers() then
+    return refusal('TAKEOVER', 'It migrates the data when the older workers have paused')
+end
+
+local is_same_process = old and run_id == ARGV[1]
+if is_same_process and not is_older then
+    if known and ms_of(known) < ms_of(old) then -- a program that began on an empty Redis has recorded no gap
         add_gap(last_history(ms_of(old) - HISTORY_MS), ms_of(old))
     end
     return old
 end
-local t = redis.call('TIME')
-local epoch = string.format('%.0f', math.max((tonumber(old) or 0) + 1, t[1] * 1000000 + t[2]))
-redis.call('MSET', 'epoch', epoch, 'run_id', ARGV[1])
+local epoch = string.format('%.0f', math.max((tonumber(old) or 0) + 1, (select(2, clock()))))
+if is_older then
+    formats.fence(epoch)
+elseif not old then
+    call('DEL', 'run_id')
+end
+call('SET', 'epoch', epoch)
+call('HSET', 'run_id', 'id', ARGV[1], 'format', formats.CURRENT)
+if is_same_process then -- the fence loses no write
+    return epoch
+end
 if old then
-    redis.call('SET', 'settling', 1, 'PX', SETTLING_MS)
+    call('SET', 'settling', 1, 'PX', SETTLING_MS)
 end
 if old or known then
     add_gap(math.max(ms_of(old), last_history('+')), ms_of(epoch))

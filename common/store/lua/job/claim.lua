@@ -13,7 +13,8 @@
 --   terminal    likewise for an ended job. If this claim has ended it: fence, attempt, errors, started, code, detail
 --   run, mine   (mine: this copy was claimed before, and the answer was lost)
 --               fence, attempt, errors, started, lost, is_tiled[, marked, mark]. lost: the job's losses if this claim
---               found its owner lost, else -1; an owner that saved a new checkpoint does not count. is_tiled: 1 for a
+--               found its owner lost, else -1; an owner that saved a new checkpoint, or that an upgrade
+--               has fenced out, does not count. is_tiled: 1 for a
 --               split parent, which gets a new fence but spends no attempt. marked, mark: the checkpoint to resume from.
 --               If `born` has `grows`, they are 0 and '' without one. Then follow the lost owner's last peak or 0, and
 --               1 if the job's memory counts only for its slots. If `born` has `reruns` and the job has had some,
@@ -141,7 +142,7 @@ if held and held[2] then -- a parent has no owner between two visits
     elseif left > 0 and ARGV[8] ~= '1' then
         return 'ask'
     end
-    local losses, has_advanced = tonumber(held[5]) or 0, held[7] == r[3]
+    local losses, has_advanced = tonumber(held[5]) or 0, held[7] == r[3] or formats.is_fenced(old)
     losses = has_advanced and losses or losses + 1
     local is_last = not has_advanced and losses > b.losses_max
     -- The jobs of a lost worker are redelivered together, so each would share all losses of the one that causes them.

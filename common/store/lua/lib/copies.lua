@@ -169,11 +169,7 @@ function t.free_memory(share)
     if t.split_batches(4, not share) then
         return true
     end
-    local info = t.sum('redis') > 0 and redis.pcall('INFO', 'memory')
-    local function read(field)
-        return type(info) == 'string' and tonumber(string.match(info, '\n' .. field .. ':(%d+)')) or 0
-    end
-    local excess = read('used_memory') - read('mem_not_counted_for_evict') - read('maxmemory') * (share or 1)
+    local excess = t.sum('redis') > 0 and memory_excess(share or 1) or 0
     local most = 2 * t.sum('redis') + ENTRY_BYTES * call('ZCARD', SIZES) -- with the allocator's waste
     return (excess > 0 or not share) and excess <= most and (t.give_up('redis', MEMORY_STEP_BYTES))
 end

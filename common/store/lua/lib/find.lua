@@ -59,8 +59,8 @@ return function(filter, limit, chunk, score, last)
         end
     end
 
-    -- Adds jobs that have been pending since their creation. Jobs that returned to pending are in `listed:KIND`,
-    -- and are added there now if release 0.1.0 requeued them.
+    -- Adds jobs that have been pending since their creation. Those with a later score are read from `listed:KIND`,
+    -- which a restored job or a tile that was made anew may still lack.
     local function add_pending(queue, count)
         local jobs, ids = read_set('ix:' .. queue, 0, count), {}
         for i, job in ipairs(jobs) do
@@ -133,16 +133,13 @@ return function(filter, limit, chunk, score, last)
         local kind = filter.pool and 'run' or filter.kind
         local kinds, parts = kind and {kind} or work_queues.kinds(), {}
         local queues = filter.pool and {queue_of(kind, filter.pool)} or work_queues.all(kind)
-        local active = (filter.state or kind) and call('EXISTS', 'work:list') == 0 and few_active(queues)
+        local active = (filter.state or kind) and not formats.is_relisting() and few_active(queues)
         if not active then
             return false
         end
         for _, name in ipairs(kinds) do
             for ended, base in pairs(LISTED) do
                 if is_wanted(ended) then
-                    if not job_lists.is_listed(name, ended) then
-                        return false
-                    end
                     parts[#parts + 1] = {name, base}
                 end
             end

@@ -3,7 +3,8 @@
 -- README.md has the conventions.
 --
 -- Keys. A library or script that has keys of its own describes them.
---   epoch, run_id   set by boot.lua: microseconds as decimal text; the run id of the Redis process
+--   epoch           set by boot.lua: microseconds as decimal text
+--   run_id          the Redis process and the format of the data (formats.lua)
 --   settling        exists briefly after a restart or failover, while clients replay their last calls
 --   work:gateways   zset of gateways by their last heartbeat (settled.lua)
 --   work:gaps       JSON [[from, to], ..] in ms: writes of these times may be missing (boot.lua). from 0: all earlier
@@ -77,9 +78,6 @@
 --   listed:raised   zset of the jobs that have `raised`, by their score in `jobs`
 --   listed:handed-back   the same for the jobs that have had `handed-back`
 --   count           hash STATE:KIND -> jobs, for accepted, completed, failed and cancelled; ix: counts the live states
---   unlisted        hash STATE:KIND -> ended jobs that `count` has and listed: lacks, because their records expired.
---                   Release 0.1.0 writes neither listed: nor this key. After it has ended or retried a job, the numbers
---                   disagree, and lists do without listed: until tasks.lua has repaired it
 --   done:KIND       zset of completed jobs that pull.lua has not returned, by `finished`
 --   batch:KIND:KEY  the answer of one pull, kept 10 min for a repeated request
 --   outbox          zset of ids by when they may be published; ob:ID is the packed message, outbox:bytes their sum

@@ -47,6 +47,5 @@ for _, kind in ipairs(kinds) do
     republish_late(kind, kind)
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end
-job_lists.unlist_old(100)
 job_lists.groups_trim(100)
 return (job_lists.jobs_trim(now, ARGV[3], 1000) or has_more) and {'ok', 1} or 'ok'

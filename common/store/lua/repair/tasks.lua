@@ -6,7 +6,7 @@
 -- HELD_MS. inline_max: the largest message body that workers accept.
 -- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
 --
---   list          rebuilds listed:, which release 0.1.0 does not write: after an upgrade, and each minute while it runs
+--   migrate       brings the data of an older format to the current one (formats.lua)
 --   cancel:GROUP  cancels a group's live members, and those that are still being submitted
 --   act:ID        a bulk operation (bulk.lua)
 --   look          checks jobs that wait for others, and publishes those that may start
@@ -14,8 +14,8 @@
 --
 -- Each call also renews or releases some records that are kept for other jobs or by their group (needs.lua). While more
 -- of those are due and there is no task, the id in the answer is `needed`.
-local HELD_MS, AGAIN_MS = 5000, 60000
-local LIST_STEP, CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 500, 100, 100, 100, 1000
+local HELD_MS, FULL_MS = 5000, 10000
+local CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 100, 100, 100, 1000
 local CHECK_STEP, NEEDED_STEP, REPLACE_STEP = 50, 100, 20
 local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- limits for joining here; join.lua does the rest
 local RESULTS_PER_CHECK, BYTES_PER_CHECK = 20, 262144 -- so many results, or bytes, cost as much as one check
@@ -24,46 +24,15 @@ local SETTLED_US = 60000000 -- in a younger epoch, a job whose claim was lost ma
 local now, us = clock()
 local steps = {} -- by the first word of a task's id; each returns whether there is more to do
 
--- ---- list ----
+-- ---- migrate ----
 
--- Returns true as soon as fn does for some kind and final state.
-local function find_ended(fn)
-    for _, kind in ipairs(work_queues.kinds()) do
-        for state in pairs(LISTED) do
-            if fn(kind, state) then
-                return true
-            end
-        end
+function steps.migrate()
+    local excess, maxmemory = memory_excess(1)
+    if maxmemory > 0 and excess > 0 then
+        call('ZADD', 'works', now + FULL_MS, 'migrate')
+        return false
     end
-end
-
-local function is_incomplete()
-    return find_ended(function(kind, state)
-        return not job_lists.is_listed(kind, state)
-    end)
-end
-
--- The first step corrects `unlisted`, and later steps and transitions keep it correct. So if it is wrong after the last
--- step, a 0.1.0 program has ended a job meanwhile.
-function steps.list(key)
-    local at = call('HMGET', key, 'score', 'id')
-    if not at[1] then
-        find_ended(function(kind, state)
-            call('HSET', 'unlisted', state .. ':' .. kind, job_lists.count_unlisted(kind, state))
-        end)
-    end
-    local rank = zset_ranks.rank_after('jobs', at[1], at[2])
-    local jobs = call('ZRANGE', 'jobs', rank, rank + LIST_STEP - 1, 'WITHSCORES')
-    for i = 1, #jobs, 2 do
-        job_lists.relist(jobs[i], jobs[i + 1])
-    end
-    if #jobs == 2 * LIST_STEP then
-        call('HSET', key, 'score', jobs[#jobs], 'id', jobs[#jobs - 1])
-        return true
-    end
-    if is_incomplete() then
-        call('ZADD', 'works', now + AGAIN_MS, 'list')
-    end
+    return formats.migrate()
 end
 
 -- ---- cancel ----
@@ -514,10 +483,7 @@ local id = named or call('EXISTS', 'looks') == 1 and 'look' or
 if not id and us - ARGV[1] > SETTLED_US and call('ZCOUNT', 'deadlines', '-inf', now) > 0 then
     id = 'expire'
 end
-if not id and not call('ZSCORE', 'works', 'list') and is_incomplete() then
-    id = 'list'
-end
-if not id then -- `needed` is not in `works`, where a 0.2.0 gateway would find it
+if not id then
     return {'ok', 0, call('ZCOUNT', 'work:needed', '-inf', now) > 0 and 'needed' or ''}
 end
 local key, what, subject = 'work:' .. id, string.match(id, '^([^:]*):?(.*)$')

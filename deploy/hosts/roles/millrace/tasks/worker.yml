@@ -55,7 +55,3 @@
     state: >-
       {{ 'restarted' if must_restart or settings.changed or key.changed or interpreters.changed
       or newer.stdout | default('') else 'started' }}
-- name: The broker serves it
-  ansible.builtin.wait_for:
-    path: /run/millrace-worker/ready
-    timeout: 60
