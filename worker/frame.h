@@ -57,7 +57,7 @@
  * worker. Give FRAME_HELLO a new number when a frame changes, or a number in it (the rows of kinds.def and err.def):
  * the executor then ends before the worker claims a job for it. tests/compat/test_upgrade.py checks this. */
 enum frame_type {
-    FRAME_HELLO = 21,
+    FRAME_HELLO = 22,
     FRAME_READY = 2,
     FRAME_JOB,
     FRAME_DONE,
