@@ -369,6 +369,8 @@ static void on_outbox(void *ctx)
     tasks_kick(gw->tasks);
 }
 
+static bool can_serve(void *ctx) { return broker_consumer_is_up(((struct gateway *)ctx)->broker); }
+
 static enum err open_store(struct gateway *gw, struct fault *why)
 {
     static const struct store_events events = {.state = on_store,
@@ -376,7 +378,8 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                                .group = on_group,
                                                .missed = on_missed,
                                                .outbox = on_outbox,
-                                               .result = on_result};
+                                               .result = on_result,
+                                               .can_serve = can_serve};
 
     const struct settings    *s = &gw->settings;
     const struct tls_files    tls = {s->tls_ca_file, s->tls_client_cert_file, s->tls_client_key_file};
@@ -389,7 +392,6 @@ static enum err open_store(struct gateway *gw, struct fault *why)
                                        .fetched_max = s->fetched_max,
                                        .hold_ms = s->hold_s * 1000,
                                        .is_relaxed = s->durability == DURABILITY_RELAXED,
-                                       .may_fence = true,
                                        .tls = tls};
     const struct store_config replica = {.url = s->redis_read_url, .is_replica = true, .tls = tls};
     enum err                  e = store_open(gw->loop, &store, &events, gw, &gw->store, why);

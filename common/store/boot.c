@@ -15,6 +15,7 @@
 #include "common/store/internal.h"
 #include "common/str.h"
 
+#define OLD_FORMAT "OLDFORMAT"
 #define LACKS_RIGHTS "NOPERM this Redis user lacks rights that jobs need: ACL SETUSER its-name"
 
 /* True when the reply is good; else the connection has been given up. */
@@ -220,6 +221,7 @@ static bool is_allowed(struct store *s, const redisReply *r)
 {
     if (!s->link || !is_error(r, "NOPERM") || is_error(r, LACKS_RIGHTS))
         return true;
+    s->is_refused = true;
     store_lose(s, LACKS_RIGHTS " +fcall +function|load");
     return false;
 }
@@ -232,6 +234,7 @@ static void on_loaded(redisAsyncContext *, void *reply, void *data)
 
     if (!s->link || !is_allowed(s, reply))
         return;
+    s->is_refused |= is_error(reply, "OOM");
     if (is_error(reply, "OOM"))
         store_lose(s, "this Redis is full, and cannot load the functions of this release; raise its maxmemory");
     else if ((is_error(reply, "ERR Library") && strstr(((redisReply *)reply)->str, "exists")) ||
@@ -248,21 +251,32 @@ static void stop_for_format(const struct store *s, const char *reason)
     _Exit(2);
 }
 
+/* The older gateways stop for good, so this one must be able to take their jobs. */
+static void fence(struct store *s)
+{
+    if (s->guard.risk)
+        store_lose(s, s->guard.risk);
+    else if (s->percent_full >= 100)
+        store_lose(s, "this Redis is full, so its data is not migrated; raise its maxmemory");
+    else if (!s->events.can_serve(s->ctx))
+        store_lose(s, "its data has an older format, and is migrated when RabbitMQ answers too");
+    else
+        call_boot(s, true);
+}
+
 static void on_boot_called(redisAsyncContext *ac, void *reply, void *data)
 {
     struct store *s = data;
-    bool          is_to_fence = s->config.may_fence && is_error(reply, OLD_FORMAT);
 
     if (!s->link)
         return;
+    s->is_refused |= is_error(reply, OLD_FORMAT);
     if (is_error(reply, NO_FUNCTION))
         redisAsyncCommand(ac, on_loaded, s, "FUNCTION LOAD %s", library_text);
     else if (is_error(reply, "NEWFORMAT"))
         stop_for_format(s, ((redisReply *)reply)->str);
-    else if (is_to_fence && s->guard.risk) /* it would refuse the jobs that the older gateways accept */
-        store_lose(s, s->guard.risk);
-    else if (is_to_fence)
-        call_boot(s, true);
+    else if (s->events.can_serve && is_error(reply, OLD_FORMAT))
+        fence(s);
     else if (is_allowed(s, reply))
         on_booted(ac, reply, s);
 }

@@ -27,7 +27,6 @@ extern const char *const script_names[SCRIPT_COUNT];
 extern const char        library_id[], library_text[]; /* a script's function is NAME_ID, or NAME_replay_ID */
 
 #define NO_FUNCTION "ERR Function not found"
-#define OLD_FORMAT "OLDFORMAT"
 
 /* ---- url.c ------------------------------------------------------------- */
 
@@ -377,7 +376,8 @@ struct store {
     int64_t          replayed_epoch; /* the last epoch in which the whole ring was replayed */
     char             epoch_text[24];
     char             run_id[48];
-    bool             is_not_waiting; /* the last connect has ended, and not with OLD_FORMAT */
+    bool             has_tried;  /* a connect has ended, well or not */
+    bool             is_refused; /* since it was last up, Redis had an older format, or refused the library */
 
     struct call_list sent;    /* on the connection, in order */
     struct call_list waiting; /* for the end of a boot */

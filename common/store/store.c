@@ -17,7 +17,6 @@
 
 #include "common/log.h"
 #include "common/store/internal.h"
-#include "common/str.h"
 
 #define SILENCE_MS 3000
 #define LATE_MS 500 /* a timer that comes so late tells of this process, not of the server */
@@ -159,7 +158,7 @@ static void on_lost(struct store *s, const char *why)
     s->phase = PHASE_AWAY;
     s->is_connected = false;
     s->was_up = false;
-    s->is_not_waiting = !starts_with(why, OLD_FORMAT);
+    s->has_tried = true;
     if (was_up)
         held_on_lost(s);
     if (store_is_holding(s) && s->failures > HOLDING_FAILURES_MAX)
@@ -195,7 +194,7 @@ void store_lose(struct store *s, const char *why)
     link_close(link);
 }
 
-bool store_awaits_format(const struct store *s) { return !s->is_not_waiting; }
+bool store_awaits_format(const struct store *s) { return !s->has_tried || s->is_refused; }
 
 void store_set_up(struct store *s)
 {
@@ -204,7 +203,8 @@ void store_set_up(struct store *s)
     bool             was_up = s->was_up;
 
     s->phase = PHASE_UP;
-    s->was_up = s->is_not_waiting = true;
+    s->was_up = s->has_tried = true;
+    s->is_refused = false;
     s->failures = 0;
     forget_addresses(s);
     if (!was_up) {

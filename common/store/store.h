@@ -170,6 +170,9 @@ struct store_events {
 
     /* In place of `group`, for callers of store_group_results: a member has completed, and the group stays watched. */
     void (*result)(void *ctx, const char *group, const struct store_end *end);
+
+    /* Of a gateway: whether it is ready to take over the data of an older format (lua/lib/formats.lua). */
+    bool (*can_serve)(void *ctx);
 };
 
 struct store_config {
@@ -185,7 +188,6 @@ struct store_config {
     int64_t     hold_ms;     /* the longest outage for store_held */
     bool        is_relaxed;  /* no answer waits for a replica, and no setting of Redis is a risk */
     bool        is_replica;  /* only for store_read; up while it follows its primary, whose epoch it reports */
-    bool        may_fence;   /* a gateway: it takes over the data of an older format (lua/lib/formats.lua) */
 
     struct tls_files tls; /* for rediss, borrowed */
 };
@@ -203,7 +205,7 @@ int     store_ring_percent_full(const struct store *s);   /* beyond 100, a repla
 bool    store_is_durable(const struct store *s);          /* Redis writes an append-only file; true while unknown */
 int64_t store_epoch(const struct store *s);               /* 0 before the first boot */
 
-/* Whether the data has an older format, which a gateway must migrate; also until the first connect has ended. */
+/* Whether an older release may still be using Redis; also until the first connect has ended. */
 bool store_awaits_format(const struct store *s);
 
 #define STORE_RECONNECT_MS 7000 /* for every program to reconnect and replay after an outage, as in boot.lua */

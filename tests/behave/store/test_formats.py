@@ -4,7 +4,7 @@
 import pytest
 from store_scripts import Store, server  # noqa: F401 (a fixture)
 
-from harness import eventually
+from harness import eventually, free_port
 
 
 @pytest.fixture
@@ -41,6 +41,11 @@ def test_a_gateway_that_would_refuse_jobs_changes_nothing(older, fleet):
         older.config_set("appendonly", before)
 
 
+def test_neither_does_one_that_cannot_reach_the_broker(older, fleet):
+    gateway = fleet.start_gateway(wait=False, MILLRACE_AMQP_URL=f"amqp://127.0.0.1:{free_port()}")
+    assert "RabbitMQ" in reason_of(gateway) and older.type("run_id") == "string"
+
+
 def test_programs_that_a_newer_gateway_has_fenced_out_name_both_formats_and_exit(servers, fleet):
     programs, store = [fleet.start_gateway(), fleet.start_worker()], servers.store()
     store.pipeline().hset("run_id", "format", 8).incr("epoch").execute()
@@ -59,6 +64,7 @@ def test_any_gateway_ends_the_pause_before_the_fence_but_not_that_of_an_operator
     with pytest.raises(Exception, match="TAKEOVER"):
         store.boot(fence=1)
     assert server.hlen("paused") == 6
-    server.hincrby("work:takeover", "since", -2500)
+    since = server.decrby("work:takeover", 2501)
+    server.hset("paused", mapping={kind: since for kind in server.hkeys("paused") if kind != b"image"})
     assert int(store.epoch) < int(store.boot(fence=1)) and server.hkeys("paused") == [b"image"]
     server.flushall()

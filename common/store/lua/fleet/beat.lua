@@ -22,7 +22,7 @@ if now - (call('ZSCORE', 'workers', ARGV[2]) or now) > BEAT_MS then
 end
 call('ZADD', 'workers', now, ARGV[2])
 if call('HGET', 'work:census:entries', ARGV[2]) == ARGV[8] .. ARGV[7] then
-    call('ZADD', 'work:census:seen', now, ARGV[2]) -- loading the library costs as much as three commands
+    call('ZADD', 'work:census:seen', now, ARGV[2])
 else
     census.note(ARGV[2], now, ARGV[7], ARGV[8])
 end

@@ -7,10 +7,11 @@
 --
 --   run_id          hash. id: of the Redis process; format; fenced: the epoch that fenced out older programs;
 --                   relisting: 1 while listed: is being rebuilt; score, job: the cursor of that
---   work:takeover   hash. since: when a gateway paused the kinds for the fence; KIND: 1 if it was that gateway's pause
+--   work:takeover   when a gateway paused the kinds for the fence. Its entries in `paused` have that time
 local t = {CURRENT = 7}
 local UNNUMBERED, KINDS = 6, {'command', 'hash', 'image', 'matrix', 'run', 'spin'}
 local PAUSE_MS = 2500 -- two heartbeats, and the cancel of the consumers
+local ABANDONED_MS = 30000 -- then an operator may have resumed the kinds
 local RELIST_STEP, UNLIST_STEP = 500, 100
 
 -- Returns the format and the run id; nothing for a Redis without data.
@@ -27,19 +28,31 @@ end
 
 -- ---- the fence ----
 
+local function end_pause()
+    local since = call('GET', 'work:takeover')
+    for _, kind in ipairs(KINDS) do
+        if call('HGET', 'paused', kind) == since then
+            call('HDEL', 'paused', kind)
+        end
+    end
+    call('DEL', 'work:takeover')
+end
+
 -- An idle worker behind the fence would keep a message in each slot, unless its kinds are paused. Returns whether the
 -- workers have had the time to notice that. Any gateway may finish what another one began.
 function t.pause_workers()
     local now = clock()
-    local since = tonumber(call('HGET', 'work:takeover', 'since'))
-    if since then
-        return math.abs(now - since) >= PAUSE_MS
+    local age = math.abs(now - (call('GET', 'work:takeover') or 0))
+    if age < ABANDONED_MS then
+        return age >= PAUSE_MS
     elseif call('ZCOUNT', 'workers', now - BEAT_MS, '+inf') == 0 then
         return true
     end
-    call('HSET', 'work:takeover', 'since', now)
+    end_pause()
+    local since = string.format('%d', now + 1) -- later than any operator's pause
+    call('SET', 'work:takeover', since)
     for _, kind in ipairs(KINDS) do
-        call('HSET', 'work:takeover', kind, call('HSETNX', 'paused', kind, now))
+        call('HSETNX', 'paused', kind, since)
     end
     return false
 end
@@ -61,12 +74,8 @@ end
 -- epoch: the new one, which the caller sets. Starts the task `migrate`.
 function t.fence(epoch)
     local must_relist = lacks_listed_jobs()
-    for _, kind in ipairs(KINDS) do
-        if call('HGET', 'work:takeover', kind) == '1' then
-            call('HDEL', 'paused', kind)
-        end
-    end
-    call('DEL', 'run_id', 'work:takeover', 'unlisted', 'work:list')
+    end_pause()
+    call('DEL', 'run_id', 'unlisted', 'work:list')
     call('HSET', 'run_id', 'fenced', epoch)
     if must_relist then
         call('HSET', 'run_id', 'relisting', 1)

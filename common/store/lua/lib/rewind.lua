@@ -2,7 +2,7 @@
 -- If Redis' clock was set back, gives heartbeats and short locks their usual lifetime again. Redis stores an expiry as
 -- a time, so they would last as much longer as the step was.
 return function(now)
-    local SETTLING_MS = 7000 -- as in boot.lua, which has no libraries
+    local SETTLING_MS = 7000 -- as in boot.lua
     local ahead = call('ZRANGEBYSCORE', 'workers', now + 1, '+inf', 'LIMIT', 0, 1)[1]
     local has_stepped = call('PTTL', 'leader') > LEADER_MS or ahead and call('PTTL', 'worker:' .. ahead) > BEAT_MS or
         now < this_call.epoch / 1000 and call('PTTL', 'settling') > SETTLING_MS
