@@ -12,7 +12,18 @@ import requests
 
 from harness import BUILD, REPOSITORY, eventually, free_port, patience
 
+from fleet.folder import reserve
+from fleet.process import port_is_free
+
 FLEET = os.path.join(REPOSITORY, "launcher", "fleet")
+
+
+def free_ports():
+    """The first of three free ports in a row, which `--share` needs."""
+    while True:
+        port = free_port()
+        if all(port_is_free(other) and reserve(other) for other in (port + 1, port + 2)):
+            return port
 
 
 class Local:
@@ -20,7 +31,7 @@ class Local:
 
     def __init__(self, data, *arguments, **env):
         self.data = str(data)
-        self.port = free_port()
+        self.port = free_ports()
         self.url = f"{'https' if '--tls' in arguments else 'http'}://127.0.0.1:{self.port}"
         self._arguments = ["--data", self.data, "--port", str(self.port), *arguments]
         self._env = {**environment(), "XDG_CONFIG_HOME": self.data + ".config", **env}
