@@ -1,5 +1,6 @@
 -- SPDX-License-Identifier: Apache-2.0
 -- wrk -s wrk.lua URL -- matrix|hash: repeats one submit request, and prints one JSON line at the end.
+-- luacheck: globals wrk init request done
 
 local requests = {
   matrix = function()
