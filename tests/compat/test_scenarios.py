@@ -301,6 +301,9 @@ def test_jobs_start_when_their_waits_end_and_cancelled_ones_never(user, version)
     named = about["named"]
     load(fleet, version, "waits")
     stored.start_gateways(fleet, version.folder)
+    # One job is only a message in millrace.due, and gets its record when a gateway has read that.
+    recorded = read(version, "waits", "answers.json")["/jobs?limit=1000"]["jobs"]
+    eventually(lambda: len(stored.listed(fleet)["jobs"]) >= len(recorded), 60)
     # The text of this 404 tells whether Redis was restarted, and the recorder had not done that.
     assert_same_answers(fleet, version, "waits", apart_from=[f"/jobs/{named['deleted']}/result"])
     recording.end_delays(fleet.servers, os.path.join(version.folder, "waits"))  # too early for some: they wait again

@@ -255,7 +255,8 @@ def test_expired_members_keep_their_places_among_many(store):
     members.sort(key=lambda job: (job.created, job.id))
     for job in members[:600] + members[700::5]:
         store.r.delete(f"job:{job.id}")
-    store.r.zrem("jobs", *(job.id for job in members[:590]))
+    for index in "jobs", f"listed:{KIND}":
+        store.r.zrem(index, *(job.id for job in members[:590]))
 
     def read(cursor):
         found, how = [], "more"
