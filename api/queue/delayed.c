@@ -179,9 +179,7 @@ static void on_checked(void *ctx, const struct store_reply *reply)
         settle(h);
     else if (reply->answer == STORE_OK)
         forward(h, reply->epoch);
-    else if (remaining_ms(h->gw, h->taken->msg) > 0)
-        forward(h, h->taken->msg->epoch); /* the store is down, but the job is not due yet */
-    else
+    else /* also if the job is not due: Redis may lack its record, which would be missing until the next return */
         ticker_after(&h->ticker, RETRY_MS, check);
 }
 

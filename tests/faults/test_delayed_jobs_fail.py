@@ -101,6 +101,25 @@ def test_delayed_jobs_run_once_if_redis_is_down_when_they_are_due(servers, fleet
 
 
 @pytest.mark.not_core
+def test_a_message_that_returns_while_redis_is_down_restores_its_record_afterwards(servers, fleet):
+    fleet.start_gateway()
+    job = fleet.submit("spin", seconds=0, delay=3000)
+    fleet.gateways.pop().kill9()
+    servers.store().flushall()
+    servers.redis.kill9()
+    with servers.amqp() as connection:
+        channel = connection.channel()
+        channel.confirm_delivery()
+        _, properties, body = channel.basic_get("millrace.due.512", auto_ack=True)
+        channel.basic_publish("", "millrace.due", body, properties)
+        gateway = fleet.start_gateway(wait=False)
+        eventually(lambda: not channel.queue_declare("millrace.due", passive=True).method.message_count, 60)
+    servers.redis.start()
+    gateway.wait_ready()
+    assert eventually(lambda: fleet.job(job), 60)["state"] == "pending"
+
+
+@pytest.mark.not_core
 def test_a_delayed_job_moves_from_the_outbox_to_a_delay_queue(servers, make_fleet):
     fleet = make_fleet(servers, **HURRY)
     fleet.start_gateway()
