@@ -159,7 +159,7 @@ def worker_steps(world, rules, w):
 def slot_steps(world, rules, w, me, life):
     if me.step == 'idle':
         for message in dict.fromkeys(world.broker):
-            if message.waits or message.job == BUNDLE and not world.bundle.read:
+            if message.waits:
                 continue
             yield (f'delivery of {name(message)}', False,
                    set_worker(take(world, message), w, life=life, step='got', message=message, held=True))

@@ -2,15 +2,14 @@
 """Models bundles: jobs that share one message and are computed without a claim.
 
 A scenario has one bundle, which holds all of its jobs. The first part of this file models bundle.lua. The others model
-its callers: the gateway that sends the bundle, the workers, and the gateway that unbundles it when no worker consumes
-bundles. An unbundled job ("alone") has its own message from then on, and follows contract.py and actors.py.
+its callers: the gateway that sends the bundle, and the workers. A job that a worker has unbundled ("alone") has its own
+message from then on, and follows contract.py and actors.py.
 
 The jobs of a bundle are independent, so a redo ring stores and replays a call job by job.
 """
 
 from contract import TERMINAL, Record, is_removed, move
-from world import (AGAIN, BUNDLE, OVER, Message, can, foul, mark, pay, publish, remember, set_gateway, set_worker, take,
-                   write)
+from world import AGAIN, BUNDLE, OVER, Message, can, foul, mark, pay, publish, remember, set_gateway, set_worker, write
 
 
 def jobs_of(world):
@@ -80,8 +79,6 @@ def gateway_steps(world, rules):
     yield from send_steps(world, rules)
     if not world.gateway.redo and any(q.step == 'confirmed' for q in world.gateway.requests):
         yield from accept_steps(world, rules)
-    if not world.bundle.read and 'unread_taken_apart' in rules:
-        yield from unbundle_steps(world, rules)
 
 
 def send_steps(world, rules):
@@ -128,25 +125,6 @@ def call_accept(world, rules, actor, message, jobs):
     for job in accepted if 'refused_not_in_ring' in rules else jobs:
         actor = actor._replace(ring=remember(world, rules, actor, 'accept', job))
     return judge_created(write(world, redis), world), actor.ring, accepted
-
-
-def unbundle_steps(world, rules):
-    """The gateway unbundles: it republishes each job alone, as a worker does with jobs that it could not compute."""
-    gw = world.gateway
-    if not gw.apart:
-        for message in dict.fromkeys(m for m in world.broker if m.job == BUNDLE):
-            yield 'gateway: takes the bundle', False, set_gateway(take(world, message), apart=(message, 0, ()))
-        return
-    message, epoch, alone = gw.apart
-    if epoch and alone:
-        sent = publish(world, rules, Message(alone[0]), epoch)
-        yield f'gateway: sends job {alone[0]} alone', False, set_gateway(sent, apart=(message, epoch, alone[1:]))
-    elif epoch:
-        yield 'gateway: acks the bundle', False, set_gateway(world, apart=())
-    elif not gw.redo:
-        after, ring, alone = call_accept(world, rules, gw, message, jobs_of(world))
-        yield (f'gateway: accept of the unbundled jobs -> {alone}', False,
-               set_gateway(after, ring=ring, apart=(message, world.redis.epoch, alone)))
 
 
 # ---- the workers -----------------------------------------------------------

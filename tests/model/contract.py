@@ -71,7 +71,6 @@ RULES = {
     'cancelled_begins_anew': 'a visit makes a cancelled member of a live parent again',
     'visits_see_ended': 'a visit counts what members did before their lost parent was back',
     'members_count_early': 'a member that completes before its lost parent is back counts, too',
-    'remade_waits': 'a member made from its message runs, though its parent is missing',
     'member_restores_parent': 'a member made from its message makes its missing parent, but for a replayed finish',
     'visit_is_no_loss': 'a claim of a parent between two visits counts no loss',
     'split_in_ring': 'a split is in the ring',
@@ -90,7 +89,6 @@ RULES = {
     'alone_accepted': 'a job that goes on alone is accepted before its message is published',
     'alone_before_ack': 'the messages of those that go on alone are confirmed before the bundle is acked',
     'begun_once': 'a bundle that came again is begun once; when it comes once more, its jobs go on alone',
-    'unread_taken_apart': 'where no worker takes bundles, a gateway sends their jobs on alone',
     # the waiting room (delay_queues.py)
     'room_sends_before_ack': 'a message leaves the waiting room when the one to the workers is confirmed',
     'room_keeps_lost': 'one of an older epoch is sent on though its record is missing',
@@ -124,8 +122,8 @@ RULES = {
     'look_asks_both_queues': 'a job without a copy fails only if the queue of bundles is empty, too',
     'beat_reports_held': 'and no worker says that it holds a message',
     'look_is_repeated': 'and all looks of ten minutes have found that',
-    'bundles_have_own_queue': 'bundles are in a queue that older workers do not read',
-    'scaler_counts_bundles': 'a ScaledObject counts that queue, too; that of an older release does not',
+    'bundles_have_own_queue': 'bundles are in a queue of their own, so that a count tells them from single jobs',
+    'scaler_counts_bundles': 'a ScaledObject counts that queue, too',
     # pools.py
     'growth_is_no_attempt': 'a job that grows is handed back',
     'grown_before_ack': 'the successor with the new size is confirmed before the ack',
@@ -139,13 +137,10 @@ RULES = {
     'no_pool_no_move': 'a job that fits no declared pool stays where it is',
     'born_has_pool': 'a lost record is recreated in the pool of its message',
     'larger_size_wins': 'a message with more memory than its record restores a lost growth',
-    'record_regains_options': 'a record takes the options that it lacks from a message',
-    'mark_stops_old_worker': 'a job that must not run in the default pool has a parameter that older workers refuse',
-    'mark_stops_default_worker': 'a newer worker of the default pool returns such a job to a gateway',
-    'mark_names_pool': 'that parameter restores the option that an older release has dropped',
-    'pool_has_own_index': 'the jobs of a pool are not in the index that older gateways search',
+    'record_regains_options': 'a record that was stored without pool and memory_max takes them from a message',
+    'key_stops_default_worker': 'a worker of the default pool returns a message with excludes_default to a gateway',
+    'pool_has_own_index': 'a job is in the index of its pool, from which the demand for its workers is counted',
     'strays_are_placed': 'a gateway places the messages of a default pool that has neither workers nor jobs',
-    'indexes_are_swept': 'a gateway corrects the index entries that an older release has left',
     'search_asks_all_pools': 'a job is given up only if the queues of all pools are empty',
 }
 

@@ -7,7 +7,7 @@ counts only ready messages, so a delivery is invisible until its job is claimed,
 one worker with one slot; its consumers are merged into one, whose delivery is `prefetched`. The properties are
 
   A  the audit suspects no job that has a message
-  M, N, T  as in explore.py
+  M, T  as in explore.py
 
 Seconds pass between the counts of an audit, and before the end of a check. Every step that takes milliseconds has
 happened by then, unless a program stalls.
@@ -20,7 +20,6 @@ from contract import put
 
 COUNTS = 2          # per audit; the real audit counts four times
 BUNDLE_JOBS_MAX = 3
-SINGLES_MIN = 1     # api/queue/bundler.c
 
 
 class Counts(NamedTuple):
@@ -30,7 +29,6 @@ class Counts(NamedTuple):
     messages: tuple[tuple[int, ...], ...]   # each message's jobs, in publishing order; several: a bundle
     faults: dict[str, int] = {}
     limit: int = 2
-    is_old: bool = False          # the worker knows neither bundles nor prefetch channels
     has_stranger: bool = False    # a foreign consumer of single jobs, without heartbeats or claims
     are_short: bool = False       # every job takes less than a second
 
@@ -50,7 +48,6 @@ class State(NamedTuple):
     ready: frozenset = frozenset()      # messages; each queue is ordered by their oldest job
     prefetched: tuple[int, ...] = ()
     at_foreign: tuple[int, ...] = ()
-    at_gateway: tuple[int, ...] = ()    # api/repair/requeue.c
     lost: frozenset = frozenset()       # jobs
     audit: Audit = Audit()
     seen: frozenset = frozenset()       # jobs that the last check found without a message
@@ -86,7 +83,7 @@ def take(state, message, **holder):
 
 
 def is_held(state):
-    return bool(state.prefetched or state.at_foreign or state.at_gateway)
+    return bool(state.prefetched or state.at_foreign)
 
 
 # ---- the fleet -------------------------------------------------------------
@@ -95,8 +92,8 @@ def prompt_steps(state, scenario, rules):
     """The steps that always happen within a second."""
     singles, bundles = queues(state, rules)
     running = jobs_in(state, 'running')
-    if state.worker == 'open' and not state.prefetched and not (scenario.is_old and running):
-        for message in singles[:1] + ([] if scenario.is_old else bundles[:1]):
+    if state.worker == 'open' and not state.prefetched:
+        for message in singles[:1] + bundles[:1]:
             yield f'worker: gets {message}', take(state, message, prefetched=message)
     if state.worker == 'shut' and not running:
         yield 'worker: resumes prefetching', state._replace(worker='open')
@@ -104,16 +101,6 @@ def prompt_steps(state, scenario, rules):
         yield f'worker: ends short job {running[0]}', move(state, running, 'ended')
     if state.foreign and singles and not state.at_foreign:
         yield f'foreign consumer: gets {singles[0]}', take(state, singles[0], at_foreign=singles[0])
-    if running or len(singles) < SINGLES_MIN:
-        yield from split_steps(state, scenario, rules)
-
-
-def split_steps(state, scenario, rules):
-    """Bundles may wait behind a long queue while no job runs. An older gateway splits them even then."""
-    _, bundles = queues(state, rules)
-    is_unread = state.worker == 'away' or scenario.is_old
-    if bundles and is_unread and not state.at_gateway and 'unread_taken_apart' in rules:
-        yield f'gateway: takes {bundles[0]}', take(state, bundles[0], at_gateway=bundles[0])
 
 
 def holder_steps(state, scenario):
@@ -123,20 +110,14 @@ def holder_steps(state, scenario):
         yield f'worker: ends long job {running[0]}', move(state, running, 'ended')
     if len(state.prefetched) == 1 and not running:
         yield f'worker: claims {state.prefetched}', move(after, state.prefetched, 'running')
-    elif state.prefetched and not running and scenario.is_old:
-        yield f'worker: finds no record of {state.prefetched}, acks', after
     elif state.prefetched and not running:
         yield f'worker: computes and settles {state.prefetched}', move(after, state.prefetched, 'ended')
     if state.at_foreign:
         yield f'foreign consumer: ends {state.at_foreign}', move(
             state._replace(at_foreign=()), state.at_foreign, 'ended')
-    if state.at_gateway:
-        yield 'gateway: unbundles, acks', state._replace(
-            at_gateway=(), ready=state.ready.union((job,) for job in state.at_gateway))
 
 
 def send_steps(state, scenario):
-    """The gateway may send a bundle that no worker consumes: behind a long queue, or from outdated knowledge."""
     for message in [message for message in scenario.messages if state.records[message[0]] == 'unsent'][:1]:
         yield f'gateway: sends {message}', move(state._replace(ready=state.ready | {message}), message, 'pending')
 
@@ -187,7 +168,7 @@ def count(state, rules):
 def audit_steps(state, scenario, rules):
     if not state.audit.is_due:
         for is_fault, after in seconds_later(state, scenario, rules):
-            held = 0 if scenario.is_old else len(state.prefetched)
+            held = len(state.prefetched)
             yield 'time: a second passes', is_fault, after._replace(audit=state.audit._replace(is_due=True, held=held))
     elif not is_held(state) or can(state, scenario, 'meet delivery'):
         label, after = count(pay(state, 'meet delivery') if is_held(state) else state, rules)
@@ -219,7 +200,7 @@ def look_steps(state, scenario, rules):
 
 def keda_steps(state, _scenario, rules):
     """Scales between zero workers and one. The management API also counts unacknowledged messages."""
-    singles, bundles = queues(state._replace(ready=state.ready | {state.prefetched, state.at_gateway} - {()}), rules)
+    singles, bundles = queues(state._replace(ready=state.ready | {state.prefetched} - {()}), rules)
     is_active = singles or jobs_in(state, 'running') or bundles and 'scaler_counts_bundles' in rules
     if is_active and state.worker == 'away':
         yield 'keda: starts a worker', False, state._replace(worker='open')
@@ -235,8 +216,6 @@ def steps(state, scenario, rules):
     for label, after in (*send_steps(state, scenario), *prompt_steps(state, scenario, rules),
                          *holder_steps(state, scenario)):
         yield label, False, after
-    for label, after in split_steps(state, scenario, rules):  # counted as a fault, so that no progress relies on it
-        yield f'older {label}', True, after
     for fault, label, after in faults(state):
         if can(state, scenario, fault):
             yield label, True, pay(after, fault)
@@ -246,9 +225,6 @@ def steps(state, scenario, rules):
 # ---- the checked properties
 
 def judge(state, _scenario, _rules):
-    carried = state.lost.union(*state.ready, state.prefetched, state.at_foreign, state.at_gateway)
-    if not carried.issuperset(jobs_in(state, 'pending')):
-        return 'N: a job was accepted, has not ended, and nobody has its message'
     return state.foul
 
 

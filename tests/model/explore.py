@@ -57,7 +57,7 @@ def judge(world: World, scenario: Scenario) -> str:
     counts = dict(zip(COLUMNS, redis.counts))
     if counts['accepted'] != sum(redis.counts[1:]) or any(counts[state] != live.count(state) for state in LIVE):
         return 'E: the counters do not add up'
-    if redis.group and redis.records[0] is None and not scenario.is_old and any(state in LIVE for state in live):
+    if redis.group and redis.records[0] is None and any(state in LIVE for state in live):
         return 'V: a member is live, and its parent is unknown'
     for job, record in enumerate(redis.records):
         if ghost.cancelled[job] and record and record.state == 'completed':
@@ -93,8 +93,6 @@ def explore(scenario: Scenario, without=(), most: int = 10**9) -> Report:
 
 def search(scenario: Scenario, without, most: int) -> Report:
     began, rules = time.monotonic(), frozenset(RULES) - frozenset(without)
-    if isinstance(scenario, Scenario) and scenario.is_old:
-        rules -= {'member_restores_parent'}
     model = MODELS[type(scenario)]
     worlds = [model.start(scenario)]
     number = {worlds[0]: 0}

@@ -37,13 +37,12 @@ def change(redis, **fields):
     return redis._replace(group=redis.group._replace(**fields))
 
 
-def is_over(redis, rules, job, record):
+def is_over(redis, job):
     """Whether nobody waits for this member any more."""
     group, parent = redis.group, redis.records[PARENT]
     turn, number = member_of(group, job)
-    if parent is None:
-        return not (record.remade and 'remade_waits' in rules)
-    return parent.state in TERMINAL or group.known and (group.sealed[number] != 0 or turn != group.round)
+    is_replaced = group.known and (group.sealed[number] != 0 or turn != group.round)
+    return parent is None or parent.state in TERMINAL or is_replaced
 
 
 # ---- the parent ------------------------------------------------------------
@@ -161,7 +160,7 @@ def claim(redis, rules, message, owner, second):
     elif job == PARENT and record == PARTIAL:       # it has no owner that could be lost
         base = move(redis, job, record._replace(state='pending'))
     if job != PARENT:
-        if record and record.state not in TERMINAL and is_over(redis, rules, job, record):
+        if record and record.state not in TERMINAL and is_over(base, job):
             return move(base, job, record._replace(state='cancelled', counted=True)), 'terminal', CANCELLED
     after, answer, fence = contract.claim(base, rules, message, owner, second)
     if answer == 'terminal' and fence and job != PARENT:
@@ -172,7 +171,7 @@ def claim(redis, rules, message, owner, second):
 def renew(redis, rules, job, fence, claimed, owner, copy, detached):
     after, answer = contract.renew(redis, rules, job, fence, claimed, owner, copy, detached)
     after = restore_parent(redis, after, rules, job)
-    if answer == 'ok' and is_member(redis, job) and is_over(after, rules, job, after.records[job]):
+    if answer == 'ok' and is_member(redis, job) and is_over(after, job):
         return move(after, job, after.records[job]._replace(state='cancelled')), 'cancelled'
     return after, answer
 

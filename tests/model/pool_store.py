@@ -13,7 +13,7 @@ class Message(NamedTuple):
     memory: int
     memory_max: int  # 0: absent
     pool: str  # the option
-    mark: tuple = ()  # in the parameters, which release 0.3.0 keeps: (the named pool or "",)
+    excludes_default: bool = False  # its key does not permit that pool
     attempt: int = 0
 
 
@@ -27,7 +27,7 @@ class Record(NamedTuple):
     pool: str = ""
     attempt: int = 0
     fence: int = 0
-    indexes: frozenset = frozenset()
+    index: str = ""  # the pool whose index has the job
     kept: Message | None = None  # the field `message`
     input: Message | None = None  # of a failed job
     outbox: Message | None = None
@@ -37,14 +37,13 @@ class Record(NamedTuple):
         return self.state not in ("", *ENDS)
 
 
-def reindex(record, rules):
-    own = record.placed if "pool_has_own_index" in rules else DEFAULT
-    return record._replace(indexes=frozenset({own} if record.is_live else ()))
+def move(record, pool, rules):
+    return record._replace(placed=pool, index=pool if "pool_has_own_index" in rules else DEFAULT)
 
 
 def recreate(message, rules):
-    placed = message.pool or (LARGE if message.queue == LARGE and "born_has_pool" in rules else DEFAULT)
-    return reindex(Record("pending", placed, message.memory, message.memory_max, message.pool, message.attempt), rules)
+    pool = message.pool or (LARGE if message.queue == LARGE and "born_has_pool" in rules else DEFAULT)
+    return move(Record("pending", pool, message.memory, message.memory_max, message.pool, message.attempt), pool, rules)
 
 
 def corrected(message, record):
@@ -58,7 +57,7 @@ def agrees(message, record):
 def restore_growth(record, message, rules):
     if message.memory <= record.memory or "larger_size_wins" not in rules:
         return record
-    return record._replace(memory=message.memory, placed=LARGE if message.queue == LARGE else record.placed)
+    return move(record._replace(memory=message.memory), LARGE if message.queue == LARGE else record.placed, rules)
 
 
 def reconcile(record, message, rules):
@@ -66,18 +65,18 @@ def reconcile(record, message, rules):
         record = record._replace(pool=record.pool or message.pool, memory_max=record.memory_max or message.memory_max)
     if record.memory_max:
         record = restore_growth(record, message, rules)
-    return reindex(record._replace(placed=record.pool or record.placed), rules)
+    return move(record, record.pool or record.placed, rules)
 
 
 def place(record, message, pool, has_lease, rules):
     """pool: the gateway's choice, or "". Also returns the answer."""
     if not record.is_live:
-        return reindex(record, rules), "terminal" if record.state else "gone"
+        return record, "terminal" if record.state else "gone"
     record = reconcile(record, message, rules)
     if not agrees(message, record) and "place_checks_options" in rules:
         return record, "mismatch"
     if pool and (record.state != "in-progress" or (not has_lease and "abandoned_job_moves" in rules)):
-        record = reindex(record._replace(placed=pool), rules)
+        record = move(record, pool, rules)
     return record, "ok"
 
 
@@ -90,7 +89,7 @@ def hold(record, claim, rules, wins=False):
     if not claim.is_of_older_epoch or (not wins and (record.fence > claim.fence or record.state == "failed")):
         return None
     record = restore_growth(record, claim.message, rules) if record.state else recreate(claim.message, rules)
-    return reindex(record._replace(state="in-progress", fence=claim.fence, attempt=claim.attempt), rules)
+    return move(record._replace(state="in-progress", fence=claim.fence, attempt=claim.attempt), record.placed, rules)
 
 
 def grow(record, memory, rules):
@@ -98,11 +97,9 @@ def grow(record, memory, rules):
                            attempt=record.attempt - ("growth_is_no_attempt" in rules))
 
 
-def end(record, state, message=None, is_old=False):
-    return record._replace(state=state, input=message if state == "failed" else None,
-                           indexes=record.indexes - {DEFAULT} if is_old else frozenset())
+def end(record, state, message=None):
+    return record._replace(state=state, input=message if state == "failed" else None, index="")
 
 
-def retry(record, rules, is_old):
-    record = record._replace(state="pending", outbox=record.input, input=None)
-    return record._replace(indexes=record.indexes | {DEFAULT}) if is_old else reindex(record, rules)
+def retry(record, rules):
+    return move(record._replace(state="pending", outbox=record.input, input=None), record.placed, rules)

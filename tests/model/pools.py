@@ -8,8 +8,8 @@ There is a gateway, and one worker in each of the pools `default` and `large`. T
   F  it fails only by its own error, or when memory_max is too little
   X  growth costs no attempt
   M, N  as in explore.py
-  T  without more faults, the fleet can come to rest: no message circles, the indexes are right, and the job has ended
-     or waits in the queue of its pool, which has no workers
+  T  without more faults, the fleet can come to rest: no message circles, and the job has ended or waits in the queue
+     of its pool, which has no workers
 """
 
 from typing import NamedTuple
@@ -22,14 +22,13 @@ from pool_store import DEFAULT, DUE, LARGE, Message, Record
 SIZES = {DEFAULT: 2, LARGE: 4}
 CONSUMERS = (DEFAULT, LARGE, DUE)  # an actor is known by its queue
 NAMES = {DEFAULT: "default worker", LARGE: "large worker", DUE: "gateway"}
-FORBIDDEN = "P: the job runs in a forbidden pool"
 LOSSES = ("roll back redis", "flush redis")
 
 
 class Pools(NamedTuple):
-    """A scenario. Each step of a program of release 0.3.0 is a fault: 'old gateway' or 'old worker'. The others are
-    LOSSES, 'crash', 'lose channel', 'lose message', 'permanent error', 'cancel', 'retry', 'remove pool', and
-    'search early': the search for lost messages is faster than a worker that will get the message."""
+    """A scenario. Its faults are LOSSES, 'crash', 'lose channel', 'lose message', 'permanent error', 'cancel', 'retry',
+    'remove pool', and 'search early': the search for lost messages is faster than a worker that will get the
+    message."""
 
     faults: dict
     limit: int = 2
@@ -38,6 +37,8 @@ class Pools(NamedTuple):
     only_large: str = ""  # because of its "option" or its "key"
     is_delayed: bool = False
     is_kept: bool = False  # the record has the message
+    is_foreign: bool = False  # a foreign producer publishes it to the default pool, so it begins without a record
+    lacks_options: bool = False  # its record was stored by a release that knew neither pool nor memory_max
     workers: str = "always"  # "scaled": only while their pool's index has the job; "no large"
 
 
@@ -101,12 +102,8 @@ def remember(state, *entry):
 
 
 def is_consumed(state, queue):
-    is_there = {"always": True, "scaled": queue in state.record.indexes, "no large": queue != LARGE}
+    is_there = {"always": True, "scaled": queue == state.record.index, "no large": queue != LARGE}
     return queue == DUE or is_there[state.scenario.workers]
-
-
-def decode(message, rules):
-    return message._replace(pool=message.mark[0]) if message.mark and "mark_names_pool" in rules else message
 
 
 # ---- the gateway
@@ -124,18 +121,21 @@ def choose(state, message, rules):
 
 def submit(state, scenario, rules):
     pool = LARGE if scenario.only_large == "option" else ""
-    mark = (pool,) if scenario.only_large and "mark_stops_old_worker" in rules else ()
-    message = Message("", scenario.memory, SIZES[LARGE], pool, mark)
-    message = message._replace(queue=choose(state, message, rules))
-    record = store.recreate(message, rules | {"born_has_pool"})._replace(kept=message if scenario.is_kept else None)
+    message = Message(DEFAULT, scenario.memory, SIZES[LARGE], pool, scenario.only_large == "key")
+    record = state.record
+    if not scenario.is_foreign:
+        message = message._replace(queue=choose(state, message, rules))
+        record = store.recreate(message, rules | {"born_has_pool"})._replace(kept=message if scenario.is_kept else None)
+    if scenario.lacks_options:
+        record = record._replace(pool="", memory_max=0)
     state = state._replace(record=record, saved=record if scenario.faults.keys() & LOSSES else None)
-    state = remember(state, DUE, "accept", message)
+    state = state if scenario.is_foreign else remember(state, DUE, "accept", message)
     return publish(state, message._replace(queue=DUE) if scenario.is_delayed else message)
 
 
 def due(state, message, rules):
     guessed = message._replace(queue=choose(state, message, rules) or DEFAULT)
-    record = store.reindex(state.record, rules) if state.record.state else store.recreate(guessed, rules)
+    record = state.record if state.record.state else store.recreate(guessed, rules)
     return goto(state._replace(record=record), DUE, "place", message._replace(queue=record.placed))
 
 
@@ -150,7 +150,7 @@ def place(state, message, rules):
     if answer == "terminal":
         return answer, goto(state, DUE, "ack")
     if pool == DEFAULT:
-        message = message._replace(mark=())
+        message = message._replace(excludes_default=False)
     message = message if answer == "gone" else store.corrected(message, record)
     return answer, goto(state, DUE, "place" if answer == "mismatch" else "publish", message)
 
@@ -158,41 +158,33 @@ def place(state, message, rules):
 def relay(state, rules):
     """The entry is removed at once. actors.py shows that a crash loses none, so it counts as a delivery from here."""
     message = state.record.outbox
-    me = Actor("place", decode(message, rules)._replace(queue=state.record.placed), message._replace(queue=DUE))
+    me = Actor("place", message._replace(queue=state.record.placed), message._replace(queue=DUE))
     return become(state._replace(record=state.record._replace(outbox=None)), DUE, me)
 
 
-def search(state, rules, is_old=False):
+def search(state, rules):
     """The search for lost messages. It takes a minute, in which all programs have replayed their rings."""
-    record, own = state.record, DEFAULT if is_old else state.record.placed
-    if (not record.is_live or record.outbox or own not in record.indexes or (own == LARGE and not state.is_declared)
-            or (state.ring and not state.saved)):
+    record, own = state.record, state.record.index
+    if not own or record.outbox or (own == LARGE and not state.is_declared) or (state.ring and not state.saved):
         return None
-    has_all = not is_old and not record.kept and state.is_declared and "search_asks_all_pools" in rules
+    has_all = not record.kept and state.is_declared and "search_asks_all_pools" in rules
     if any(waiting(state, queue) or actor(state, queue) != Actor() for queue in (CONSUMERS if has_all else (own, DUE))):
         return None
     if record.state == "in-progress" and has_owner(state):
         return None
     if record.kept:
         return state._replace(record=record._replace(outbox=record.kept))
-    return state._replace(record=store.end(record, "failed", is_old=is_old),
+    return state._replace(record=store.end(record, "failed"),
                           foul="M: the job was given up, and its message is there" if has_message(state) else "")
-
-
-def has_strays(state):
-    """api/repair/requeue.c: the default pool has neither a worker nor a job. Only a waiting job is modelled."""
-    return not is_consumed(state, DEFAULT) and state.record.indexes == {LARGE} and state.record.state == "pending"
 
 
 def repair_steps(state, scenario, rules):
     if state.record.outbox and actor(state, DUE) == Actor():
         yield "gateway: takes the outbox entry", False, relay(state, rules)
-    if "strays_are_placed" in rules and actor(state, DUE) == Actor() and has_strays(state):
-        for message in waiting(state, DEFAULT):
-            me = Actor("place", decode(message, rules), message)
+    if "strays_are_placed" in rules and actor(state, DUE) == Actor() and not is_consumed(state, DEFAULT):
+        for message in waiting(state, DEFAULT):  # api/repair/strays.c
+            me = Actor("got", message, message)
             yield "gateway: takes a stray message", False, become(take(state, message), DUE, me)
-    if "indexes_are_swept" in rules and (swept := store.reindex(state.record, rules)) != state.record:
-        yield "gateway: sweeps the indexes", False, state._replace(record=swept)
     if after := search(state, rules):
         if after.foul or is_at_rest(state):
             yield "gateway: finds no message", False, after
@@ -209,7 +201,7 @@ def has_owner(state):
 
 def judge_run(state, pool, message):
     if state.scenario.only_large and pool != LARGE:
-        return FORBIDDEN
+        return "P: the job runs in a forbidden pool"
     if state.record.placed != pool:
         return "P: the job runs in another pool than its record names"
     if not state.record.memory <= message.memory <= SIZES[LARGE]:
@@ -220,13 +212,13 @@ def judge_run(state, pool, message):
 def claim(state, pool, message, rules):
     record = state.record if state.record.state else store.recreate(message, rules)
     if not record.is_live:
-        return "terminal", goto(state._replace(record=store.reindex(record, rules)), pool, "ack")
+        return "terminal", goto(state, pool, "ack")
     record = store.reconcile(record, message, rules)
     state = state._replace(record=record)
     if ((record.placed != pool and "claim_checks_pool" in rules)
             or (not store.agrees(message, record) and "claim_checks_options" in rules)):
         return "mismatch", goto(state, pool, "publish", store.corrected(message, record))
-    is_barred = message.mark == ("",) and pool == DEFAULT and "mark_stops_default_worker" in rules
+    is_barred = message.excludes_default and pool == DEFAULT and "key_stops_default_worker" in rules
     if message.memory > SIZES[pool] or is_barred:
         queue = DUE if "too_large_is_placed_again" in rules else pool
         return "cannot run", goto(state, pool, "publish", message._replace(queue=queue))
@@ -283,7 +275,7 @@ def actor_steps(state, who, rules):
                                                    ring=tuple(entry for entry in state.ring if entry != redo))
     elif me.step == "idle":  # a delivery changes nothing until its first script
         for message in waiting(state, who) if is_consumed(state, who) else ():
-            after = become(take(state, message), who, Actor("got", decode(message, rules), message))
+            after = become(take(state, message), who, Actor("got", message, message))
             yield from actor_steps(after, who, rules)
     elif me.step == "got" and who == DUE:
         yield f"due, size {me.message.memory}", due(state, me.message, rules)
@@ -299,46 +291,6 @@ def actor_steps(state, who, rules):
         yield f"publishes to {me.message.queue}", goto(publish(state, me.message), who, "ack")
     elif me.step == "ack":
         yield "acks", become(state, who, Actor())
-
-
-# ---- release 0.3.0, which knows one queue and one index
-
-
-def stripped(message):
-    return message._replace(queue=DEFAULT, pool="", memory_max=0)
-
-
-def old_take(state, message, rules):
-    return take(state, message)._replace(record=state.record if state.record.state else
-                                         store.recreate(stripped(message), rules))
-
-
-def old_gateway_steps(state, rules):
-    for message in waiting(state, DUE):
-        after = old_take(state, message, rules)
-        yield "due", publish(after, stripped(message)) if after.record.is_live else after
-    if message := state.record.outbox:
-        after = state._replace(record=state.record._replace(outbox=None))
-        yield "relays", publish(after, stripped(message)) if after.record.is_live else after
-    if after := search(state, rules, is_old=True):
-        yield "finds no message", after
-
-
-def old_worker_steps(state, rules):
-    """It fails a job that has the mark or runs out of memory. That is known, and the job can be retried."""
-    for message in waiting(state, DEFAULT):
-        after = old_take(state, message, rules)
-        record = after.record
-        if not record.is_live:
-            yield "claim -> terminal", after
-        elif message.memory > SIZES[DEFAULT] or has_owner(after):
-            yield "claim -> later", publish(after, stripped(message))
-        else:
-            yield "claims, and hands back", state._replace(record=record._replace(indexes=record.indexes | {DEFAULT}))
-            end = "failed" if message.mark or message.memory < state.scenario.needs else "completed"
-            is_forbidden = state.scenario.only_large and not message.mark
-            yield end, after._replace(record=store.end(record, end, stripped(message), is_old=True),
-                                      foul=FORBIDDEN if is_forbidden else "")
 
 
 # ---- faults
@@ -357,7 +309,7 @@ def lose_writes(state, record):
     return state._replace(record=record, saved=None, actors=actors, attempts=state.attempts + 1)
 
 
-def faults(state, scenario, rules):
+def faults(state, rules):
     """Yields (fault, detail, state)."""
     record = state.record
     for who, me in zip(CONSUMERS, state.actors):
@@ -369,23 +321,19 @@ def faults(state, scenario, rules):
             yield "permanent error", NAMES[who], settle(state, who, "failed", rules)
     for message in dict.fromkeys(state.ready):
         yield "lose message", message.queue, take(state, message)
-    for is_old in sorted({False, "old gateway" in scenario.faults}):
-        by = "old gateway" if is_old else "gateway"
-        if record.is_live:
-            yield "cancel", by, state._replace(record=store.end(record, "cancelled", is_old=is_old))
-        if record.input:
-            yield "retry", by, state._replace(record=store.retry(record, rules, is_old), attempts=state.attempts + 1)
+    if record.is_live:
+        yield "cancel", "client", state._replace(record=store.end(record, "cancelled"))
+    if record.input:
+        yield "retry", "client", state._replace(record=store.retry(record, rules), attempts=state.attempts + 1)
     if state.saved:
         yield "roll back redis", "to the fsync", lose_writes(state, state.saved)
         yield "flush redis", "all is lost", lose_writes(state, Record())
     yield "remove pool", LARGE, state._replace(is_declared=False)
-    yield from (("old gateway", *step) for step in old_gateway_steps(state, rules))
-    yield from (("old worker", *step) for step in old_worker_steps(state, rules))
 
 
 def steps(state, scenario, rules):
     if state == start(scenario):
-        yield "gateway: accepts the job", False, submit(state, scenario, rules)
+        yield "producer: submits the job", False, submit(state, scenario, rules)
         return
     for who in CONSUMERS:
         for label, after in actor_steps(state, who, rules):
@@ -395,7 +343,7 @@ def steps(state, scenario, rules):
         yield "operator: declares the pool again", False, state._replace(is_declared=True)
     if state.saved and state.record.is_live:
         yield "redis: fsync", False, state._replace(saved=state.record, ring=())
-    for fault, detail, after in faults(state, scenario, rules) if len(state.spent) < scenario.limit else ():
+    for fault, detail, after in faults(state, rules) if len(state.spent) < scenario.limit else ():
         if can(state, scenario, fault):
             after = pay(after, fault)
             is_safe = after.saved and len(after.spent) == scenario.limit  # no loss can follow
@@ -425,9 +373,8 @@ def judge(state, _scenario, _rules):
 
 def is_done(state):
     record = state.record
-    waits = state.scenario.workers == "no large" and record.placed == LARGE and waiting(state, LARGE)
-    return is_at_rest(state) and (not record.indexes if record.state in store.ENDS else
-                                  bool(waits) and record.indexes == {LARGE})
+    waits = state.scenario.workers == "no large" and record.index == LARGE and waiting(state, LARGE)
+    return is_at_rest(state) and (record.state in store.ENDS or bool(waits))
 
 
 def describe(state):

@@ -22,7 +22,7 @@ def needs_message(world, job):
 
 
 def has_message(world, job):
-    return (any(is_for(message, job) for message in world.broker) or world.gateway.apart != ()
+    return (any(is_for(message, job) for message in world.broker)
             or any(is_for(worker.message, job) and worker.held for worker in world.workers))
 
 

@@ -43,13 +43,11 @@ LOSS = {'lose message': 1}
 BUNDLE = Bundle()
 KEYED = Bundle(keyed=True)
 DEADLY = Bundle(deadly=True)
-UNREAD = Bundle(read=False)
 SINGLES = ((0,), (1,))
 TWO_IN_ONE = ((0, 1),)
 MIXED = ((0,), (1, 2), (3,))
-OLD_GATEWAY = {'old gateway': 1}
 RETRY = {'permanent error': 1, 'retry': 1}
-NAMED_AND_LOST = Pools({**FLUSH, **OLD_GATEWAY}, needs=2, only_large='option', is_delayed=True)
+STRAY = Pools({}, only_large='option', is_foreign=True)
 
 STANDARD = {
     'nothing goes wrong': Scenario({}, 0, requests=(0, 1)),
@@ -122,8 +120,6 @@ STANDARD = {
     'bundle, jobs go on alone': Scenario({'lose executor': 1, 'transient error': 1, 'crash worker': 1,
                                           'lose confirm': 1}, 2, bundle=BUNDLE),
     'bundle, one job ends its workers': Scenario({}, 0, requests=(0, 1), bundle=DEADLY),
-    'bundle, nobody reads it': Scenario({'crash gateway': 1, 'lose channel': 1}, 1, requests=(0, 1), workers=1,
-                                        bundle=UNREAD),
     'bundle, its message is lost': Scenario({'lose message': 1, 'crash worker': 1, 'lose executor': 1}, 2,
                                             bundle=BUNDLE),
     'bundle, rollback': Scenario({**ROLLBACK, 'cancel': 1, 'crash worker': 1, 'lose channel': 1}, 2, bundle=BUNDLE),
@@ -132,7 +128,6 @@ STANDARD = {
                                                  4, bundle=BUNDLE),
     'bundle, rollback, records first': Scenario({**ROLLBACK, 'crash gateway': 1, 'lose confirm': 1}, 2, workers=1,
                                                 bundle=KEYED),
-    'bundle, rollback, nobody reads it': Scenario(ROLLBACK, 1, workers=1, bundle=UNREAD),
     'bundle, rollback, one job ends its workers': Scenario(ROLLBACK, 1, workers=1, bundle=DEADLY),
     'bundle, total loss': Scenario({**FLUSH, 'cancel': 1, 'lose channel': 1, 'lose executor': 1}, 2, bundle=BUNDLE),
     'bundle, total loss, records first': Scenario({**FLUSH, 'cancel': 1, 'lose channel': 1, 'lose executor': 1}, 2,
@@ -144,27 +139,24 @@ STANDARD = {
     'prefetch, a worker is killed': Prefetch('sLLb', {'crash worker': 1}),
     'audit, bundles and prefetch': Counts('audit', MIXED, {'meet delivery': 1, 'give back': 1, 'stall': 1}, 3),
     'audit, a delivery at each count': Counts('audit', MIXED, {'meet delivery': 3}, 3, are_short=True),
-    'audit, an old worker and a stranger': Counts('audit', MIXED, {'meet delivery': 1, 'stall': 1}, is_old=True,
-                                                  has_stranger=True),
+    'audit, a stranger': Counts('audit', MIXED, {'meet delivery': 1, 'stall': 1}, has_stranger=True),
     'look, bundles and prefetch': Counts('look', MIXED, {'lose message': 1, 'give back': 2, 'stall': 2}, 3),
     'look, the worker is lost': Counts('look', MIXED, {'lose worker': 1, 'give back': 1, 'stall': 1}, 3),
-    'look, an old worker and a stranger': Counts('look', MIXED, {'stall': 1}, is_old=True, has_stranger=True),
+    'look, a stranger': Counts('look', MIXED, {'stall': 1}, has_stranger=True),
     'keda, from zero': Counts('keda', MIXED, {'lose worker': 1, 'give back': 1}),
-    'keda, from zero, an old worker': Counts('keda', MIXED, {'lose worker': 1}, is_old=True),
     'pools, crashes': Pools({'crash': 2, 'lose channel': 1}, memory=1),
     'pools, memory_max is too little': Pools({'crash': 1, 'retry': 1, 'cancel': 1}, needs=8),
-    'pools, no large worker': Pools({**OLD_GATEWAY, 'crash': 1, 'cancel': 1}, workers='no large'),
-    'pools, from zero': Pools({**OLD_GATEWAY, **RETRY}, 3, is_delayed=True, workers='scaled'),
-    'pools, from zero, rollback': Pools({**ROLLBACK, **OLD_GATEWAY}, workers='scaled'),
+    'pools, no large worker': Pools({'crash': 1, 'cancel': 1}, workers='no large'),
+    'pools, from zero': Pools(RETRY, is_delayed=True, workers='scaled'),
+    'pools, from zero, rollback': Pools(ROLLBACK, workers='scaled'),
     'pools, rollback': Pools({**ROLLBACK, 'crash': 1}),
     'pools, total loss': Pools({**FLUSH, 'crash': 1}),
-    'pools, a message is lost': Pools({**OLD_GATEWAY, 'lose message': 1, 'crash': 1}),
-    'pools, a message is republished': Pools({**OLD_GATEWAY, 'lose message': 1, 'search early': 1}, only_large='option',
-                                             is_kept=True),
-    'pools, old programs': Pools({**RETRY, 'old gateway': 2, 'old worker': 2, 'cancel': 1}, 4, is_delayed=True),
-    'pools, old programs, a limited key': Pools({**RETRY, 'old gateway': 2, 'old worker': 2}, 4, only_large='key',
-                                                is_delayed=True),
-    'pools, one is removed': Pools({**OLD_GATEWAY, 'remove pool': 1, 'crash': 1, 'cancel': 1}),
+    'pools, a message is lost': Pools({**LOSS, 'crash': 1}),
+    'pools, a message is republished': Pools({**LOSS, 'search early': 1}, only_large='option', is_kept=True),
+    'pools, a limited key': Pools({**RETRY, 'cancel': 1}, 3, only_large='key', is_delayed=True),
+    'pools, a foreign producer': STRAY._replace(faults={**FLUSH, 'crash': 1}),
+    'pools, a foreign producer, from zero': Pools({'crash': 1, 'cancel': 1}, is_foreign=True, workers='scaled'),
+    'pools, one is removed': Pools({'remove pool': 1, 'crash': 1, 'cancel': 1}),
     'pools, one is removed, total loss': Pools({**FLUSH, 'remove pool': 1}, only_large='key', is_delayed=True),
 }
 
@@ -218,8 +210,9 @@ NEEDED = {
     'member_counts_once': ('G', Scenario({'permanent error': 1, 'retry': 1}, 2, members=2)),
     'parent_ends_by_state': ('G', Scenario({'cancel': 1}, 1, members=2, workers=1)),
     'lost_members_made_again': ('N', Scenario(FLUSH, 1, members=1, workers=1)),
+    'cancelled_begins_anew': ('T', Scenario({**FLUSH, **RETRY}, 3, members=1, workers=1)),
     'visits_see_ended': ('T', Scenario({**FLUSH, 'permanent error': 1}, 2, members=1)),
-    'member_restores_parent': ('V', Scenario({**FLUSH, 'crash worker': 1}, 2, members=1, workers=1)),
+    'member_restores_parent': ('V', Scenario({**FLUSH, 'transient error': 1}, 2, members=1, workers=1)),
     'visit_is_no_loss': ('G', Scenario({}, 0, members=1, workers=1)),
     'split_in_ring': ('N', Scenario(ROLLBACK, 1, members=1, workers=1)),
     'member_cancel_in_ring': ('N', Scenario({**ROLLBACK, 'cancel': 1}, 2, members=1, workers=1)),
@@ -236,7 +229,6 @@ NEEDED = {
     'alone_accepted': ('N', Scenario({'lose executor': 1}, 1, bundle=BUNDLE)),
     'alone_before_ack': ('N', Scenario({'lose executor': 1, 'crash worker': 1}, 2, bundle=BUNDLE)),
     'begun_once': ('T', Scenario({}, 0, workers=1, bundle=DEADLY)),
-    'unread_taken_apart': ('T', Scenario({}, 0, bundle=UNREAD)),
     'overdue_republished': ('T', Scenario({'transient error': 1, 'lose ladder copy': 1}, 2)),
     'suspects_republished': ('T', Scenario(LOSS, 1)),
     'copy_before_told': ('N', Suspects(LOSS)),
@@ -262,37 +254,33 @@ NEEDED = {
     'audit_drops_moved': ('A', Counts('audit', SINGLES, {'meet delivery': 2}, are_short=True)),
     'look_asks_both_queues': ('M', Counts('look', MIXED, {'give back': 1})),
     'beat_reports_held': ('M', Counts('look', TWO_IN_ONE, {'stall': 2})),
-    'look_is_repeated': ('M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 1})),
-    'bundles_have_own_queue': ('N', Counts('keda', TWO_IN_ONE, is_old=True)),
+    'look_is_repeated': ('M', Counts('look', SINGLES, {'stall': 1}, has_stranger=True)),
+    'bundles_have_own_queue': ('A', Counts('audit', ((0,), (1, 2)), {'give back': 1})),
+    'scaler_counts_bundles': ('T', Counts('keda', TWO_IN_ONE)),
     'growth_is_no_attempt': ('X', Pools({})),
     'grown_before_ack': ('N', Pools({})),
-    'claim_checks_pool': ('P', Pools({**ROLLBACK, 'crash': 1})),
+    'claim_checks_pool': ('P', STRAY),
     'claim_checks_options': ('S', Pools({'crash': 1})),
     'too_large_is_placed_again': ('T', Pools({'crash': 1})),
     'place_checks_options': ('P', Pools({'crash': 1}, is_delayed=True)),
-    'abandoned_job_moves': ('T', Pools({**ROLLBACK, **OLD_GATEWAY})),
+    'abandoned_job_moves': ('T', Pools({**ROLLBACK, 'remove pool': 1})),
     'place_in_ring': ('T', Pools(ROLLBACK, workers='scaled')),
     'key_limits_growth': ('P', Pools({}, memory=1, only_large='key')),
     'no_pool_no_move': ('P', Pools({'remove pool': 1}, only_large='key', is_delayed=True)),
-    'born_has_pool': ('M', Pools({**FLUSH, **OLD_GATEWAY})),
+    'born_has_pool': ('M', Pools({**FLUSH, 'remove pool': 1}, memory=4)),
     'larger_size_wins': ('T', Pools(ROLLBACK, workers='scaled')),
-    'record_regains_options': ('T', NAMED_AND_LOST),
-    'mark_stops_old_worker': ('P', Pools({**OLD_GATEWAY, 'old worker': 1}, only_large='option', is_delayed=True)),
-    'mark_stops_default_worker': ('P', NAMED_AND_LOST._replace(only_large='key')),
-    'mark_names_pool': ('P', NAMED_AND_LOST),
-    'pool_has_own_index': ('M', Pools(OLD_GATEWAY)),
-    'strays_are_placed': ('T', Pools(OLD_GATEWAY, memory=4, is_delayed=True, workers='scaled')),
-    'indexes_are_swept': ('T', Pools({**OLD_GATEWAY, 'cancel': 1}, memory=4, is_delayed=True)),
-    'search_asks_all_pools': ('M', Pools(OLD_GATEWAY, memory=4, is_delayed=True)),
+    'record_regains_options': ('F', Pools({}, lacks_options=True)),
+    'key_stops_default_worker': ('P', Pools({**FLUSH, 'remove pool': 1}, only_large='key', is_delayed=True)),
+    'pool_has_own_index': ('T', Pools({}, workers='scaled')),
+    'strays_are_placed': ('T', STRAY._replace(workers='scaled')),
+    'search_asks_all_pools': ('M', STRAY),
 }
 
 TOGETHER = {
     ('transition_before_publish', 'defer_duplicates'): ('N', Scenario({'transient error': 1}, 1)),
     ('drain_keeps_fence', 'fence_from_time'): ('1', Scenario({'drain': 1}, 1)),
     ('members_count_early', 'visits_see_ended'): ('N', Scenario(FLUSH, 1, members=1)),
-    ('remade_waits', 'cancelled_begins_anew'): ('T', Scenario(FLUSH, 1, members=1, is_old=True)),
     ('stale_claims_again', 'settle_accepts_rollback'): ('N', Scenario(ROLLBACK, 1)),
-    ('scaler_counts_bundles', 'unread_taken_apart'): ('T', Counts('keda', MIXED)),
 }
 
 LARGE = {
@@ -316,10 +304,6 @@ LIMITS = {
         'A', Counts('audit', ((0,), (1,), (2,)), {'meet delivery': 2, 'give back': 1}, 3)),
     'a stranger keeps the delivery of a job without a copy for ten minutes': (
         'M', Counts('look', SINGLES, {'stall': 2}, has_stranger=True)),
-    'a gateway keeps a stranded bundle of such jobs for ten minutes': (
-        'M', Counts('look', TWO_IN_ONE, {'lose worker': 1, 'stall': 2}, 3)),
     'pools: a move to a pool without workers is lost with its gateway': (
         'T', Pools({**ROLLBACK, 'crash': 1}, workers='no large')),
-    'pools: an old gateway drops memory_max, and Redis loses the record': (
-        'F', Pools({**FLUSH, **OLD_GATEWAY}, is_delayed=True)),
 }

@@ -122,8 +122,6 @@ def process_faults(world):
     if busy and can(world, 'crash gateway'):
         over = tuple(q if q.step in ('told', 'new') else q._replace(step='refused', epoch=0) for q in gw.requests)
         after = mourn(pay(world, 'crash gateway'), gw)
-        if gw.apart:
-            after = give_back(after, gw.apart[0])
         if gw.guest and gw.guest[1] != 'gone':
             after = give_back(after, gw.guest[0])
         yield 'gateway: crashes', True, after._replace(gateway=Gateway(over))

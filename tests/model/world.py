@@ -37,7 +37,6 @@ class Bundle(NamedTuple):
     """What is true of the one message in which the jobs of a scenario travel."""
     keyed: bool = False      # their records come first, for a key or a group
     deadly: bool = False     # job 0 ends whoever computes it
-    read: bool = True        # there are workers that take bundles
     young: bool = True
     freed: bool = False      # a record that came first has expired: the key may have another job by now
 
@@ -72,7 +71,6 @@ class Gateway(NamedTuple):
     requests: tuple[Request, ...]
     relay: tuple = ()        # (job, entry, still to publish?) on its way from the outbox
     half: int = -1           # a job between the halves of a retry that is not atomic
-    apart: tuple = ()        # (message, epoch of the accept, jobs still to be sent) of a bundle that nobody reads
     guest: tuple = ()        # (message, step, epoch) that has come back from the waiting room
     ring: tuple = ()
     redo: tuple = ()
@@ -111,7 +109,6 @@ class Scenario(NamedTuple):
     window: int = 2                       # how many of them are let go at a time
     bundle: Optional[Bundle] = None       # the jobs travel in one message
     waits: bool = False                   # they have a delay
-    is_old: bool = False                  # workers of release 0.2.0, whose members restore no parent
 
 
 def start_group(scenario: Scenario) -> World:
@@ -286,6 +283,5 @@ def carried(world, job):
     return (any(is_for(message, job) for message in world.broker) or world.redis.outbox[job] != 0
             or any(is_for(worker.message, job) for worker in world.workers)
             or any(entry[1] == job for actor in (gw, *world.workers) for entry in actor.redo)
-            or gw.half == job or gw.relay[:1] == (job,) or gw.apart != ()
-            or gw.guest and gw.guest[0].job == job
+            or gw.half == job or gw.relay[:1] == (job,) or gw.guest and gw.guest[0].job == job
             or any(q.job == job and q.step in ('publish', 'confirmed', 'unsure') for q in gw.requests))
