@@ -3,6 +3,7 @@
 
 The old programs are built from their commit (versions.py)."""
 
+import contextlib
 import itertools
 import os
 import subprocess
@@ -16,10 +17,12 @@ import requests
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
+import in_place  # noqa: E402
 import recording  # noqa: E402
 import stored  # noqa: E402
 import versions  # noqa: E402
 from harness import BUILD, LONG, TERMINAL, eventually, patience  # noqa: E402
+from proxy import Proxy  # noqa: E402
 
 ROUNDS = 10 if LONG else 1  # rounds that each client completes between two replacements
 FILES = 12  # per run of map
@@ -253,3 +256,24 @@ def test_the_fence_stops_old_programs_and_their_job_runs_again_without_a_loss(fl
     fleet.start_worker(MILLRACE_KINDS="spin")
     eventually(lambda: fleet.job(job)["attempt"] == 2, DEADLINE)
     assert (fleet.job(job)["losses"], fleet.job(job)["errors"]) == (0, 0)
+
+
+@pytest.mark.part("packages")
+def test_a_run_in_place_starts_again_only_after_the_fence_has_ended_it(servers, make_fleet, old, tmp_path):
+    def make_old_fleet(*arguments, **settings):
+        fleet = make_fleet(*arguments, **settings)
+        fleet.build = old
+        return fleet
+    fleet = in_place.start_gateway(servers, make_old_fleet, tmp_path, MILLRACE_LEASE_SECONDS=6)
+    with contextlib.closing(Proxy(servers.amqp_port)) as broker:
+        in_place.start_willing(fleet, MILLRACE_AMQP_URL=broker.url(servers.amqp_url))
+        shell = in_place.Shell(fleet, tmp_path / "work")
+        shell.env["PATH"] = f"{old}:{os.environ['PATH']}"
+        job = shell.detach("exec 9>lock; flock -n 9 || echo twice >>log; echo start >>log; ! mkdir first || sleep 600")
+        eventually(lambda: (shell.folder / "first").exists(), 60)
+        fleet.build = BUILD
+        fleet.gateways[:] = fleet.start_gateway(), fleet.gateways[0]
+        fleet.start_worker(MILLRACE_IN_PLACE=1)
+    # The broker now redelivers the message, while the old worker still runs the job.
+    assert fleet.wait_end(job["id"], DEADLINE)["state"] == "completed"
+    assert shell.words("log") == ["start", "start"]
