@@ -61,7 +61,7 @@ struct gateway {
     struct joiner      *joiner;      /* repair/join.c */
     struct losses      *losses;      /* repair/lost.c */
     struct pool_check  *pool_check;  /* repair/pool_check.c */
-    struct requeue     *requeue;     /* repair/requeue.c */
+    struct strays      *strays;      /* repair/strays.c */
     struct sweep       *sweep;       /* repair/sweep.c; NULL without blobs */
     struct evictions   *evictions;   /* repair/evictions.c */
     struct surplus     *surplus;     /* repair/surplus.c */

@@ -38,8 +38,8 @@
 #include "api/repair/join.h"
 #include "api/repair/lost.h"
 #include "api/repair/pool_check.h"
-#include "api/repair/requeue.h"
 #include "api/repair/surplus.h"
+#include "api/repair/strays.h"
 #include "api/repair/sweep.h"
 #include "api/repair/tasks.h"
 #include "api/reply/errors.h"
@@ -107,7 +107,7 @@ static const struct service {
     {.start = delayed_start, .stop = delayed_stop},
     {.start = quotas_start, .stop = quotas_stop},
     {.start = lanes_start, .stop = lanes_stop},
-    {.start = requeue_start, .stop = requeue_stop},
+    {.start = strays_start, .stop = strays_stop},
     {.start = capacity_start, .stop = capacity_stop},
     {.open = open_store, .stop = close_store}, /* pending calls end with STORE_DOWN */
 
@@ -422,21 +422,20 @@ static void on_depths(void *ctx, const int64_t *ready)
     struct gateway *gw = ctx;
 
     depths_arrived(gw->depths, ready);
-    bundler_on_depths(gw->bundler, ready);
-    requeue_on_depths(gw, ready);
+    strays_on_depths(gw, ready);
     lanes_on_depths(gw->lanes, ready);
 }
 
 static void on_consumer(void *ctx, bool is_up) { (void)ctx, (void)is_up; }
 static void on_consuming(void *ctx, int channel, int queue) { (void)ctx, (void)channel, (void)queue; }
 
-/* The gateway consumes on two channels: DUE_CHANNEL for delayed.c, and channel 0 for requeue.c. */
+/* The gateway consumes on two channels: DUE_CHANNEL for delayed.c, and channel 0 for strays.c. */
 static void on_ready(void *ctx, int channel)
 {
     if (channel == DUE_CHANNEL)
         delayed_on_idle(((struct gateway *)ctx)->delayed);
     else
-        requeue_on_idle(ctx);
+        strays_on_idle(ctx);
 }
 
 static void on_lost(void *ctx, int channel)
@@ -444,7 +443,7 @@ static void on_lost(void *ctx, int channel)
     if (channel == DUE_CHANNEL)
         delayed_on_lost(((struct gateway *)ctx)->delayed);
     else
-        requeue_on_lost(ctx);
+        strays_on_lost(ctx);
 }
 
 static void on_idle(void *ctx, int channel, bool by_broker)
@@ -458,7 +457,7 @@ static void on_delivery(void *ctx, struct delivery *taken)
     if (taken->channel == DUE_CHANNEL)
         delayed_on_delivery(((struct gateway *)ctx)->delayed, taken);
     else
-        requeue_on_delivery(ctx, taken);
+        strays_on_delivery(ctx, taken);
 }
 
 static enum err open_broker(struct gateway *gw, struct fault *why)

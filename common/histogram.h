@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* histogram.h - the buckets in which durations are counted, and their names in beats and in Redis.
  *
- * There are two scales. Every release counts in the coarse one, whose buckets are stored by number and so must never
+ * There are two scales. The buckets of the coarse one are stored by number, and so must never
  * change. The fine one has all coarse bounds and adds others: from 0.5 s to a day, a bound is at most 1.5 times the one
  * before it, which limits the error of a quantile to that factor.
  *

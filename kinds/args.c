@@ -433,8 +433,6 @@ enum err args_from_json(const struct kind_spec *kind, const char *json, struct a
     }
     json_object_foreach(doc, name, value)
     {
-        if (strcmp(name, PARAMS_OUTPUT_MARK) == 0 || strcmp(name, PARAMS_POOL_MARK) == 0)
-            continue;
         e = set_from_json(kind, args, name, value, why);
         if (e)
             goto out;

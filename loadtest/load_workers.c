@@ -121,7 +121,7 @@ static void renew(struct fleet *f, const struct worker *w, int tick)
 
 static void beat(struct fleet *f, const struct worker *w)
 {
-    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), sampled(f, "profile"),
+    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "profile"),
                f->slots, on_answer, expect(f));
 }
 

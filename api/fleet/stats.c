@@ -315,7 +315,7 @@ static void answer_ready(struct request *r, const char *how)
 
 static void answer_ready_by_broker(void *ctx) { answer_ready(ctx, "broker"); }
 
-/* The readiness probe of Kubernetes asks with for=service. Older gateways ignore that parameter. */
+/* The readiness probe of Kubernetes asks with for=service. */
 static bool is_for_service(const struct request *r)
 {
     const char *purpose = request_query(r, "for");

@@ -6,11 +6,8 @@
  * Only large jobs and those with a key, a group or options get records before the publish. An idle gateway publishes at
  * once. Bundling stops while Redis is nearly full, because a bundled job may be published before it has a record.
  *
- * Bundles have their own queue, which older workers do not consume and older scalers do not count. So a job gets its
- * own message (submit/commit.c) unless a live worker reports that it consumes bundles, or the kind has no worker at all
- * and its queue is already long enough to start many. In every other case repair/requeue.c splits the queued bundles.
- *
- * Bundles are large only while all those workers state that they take such. Otherwise they have 64 KiB.
+ * The record of a bundled job has no estimate. Until workers have measured some, demand.lua takes each for a tiny job,
+ * so a kind without workers bundles only those.
  */
 #include "api/queue/bundler.h"
 
@@ -27,10 +24,7 @@
 #define IN_FLIGHT_BYTES (16u << 20) /* of bundles; beyond it, large inputs get their own messages */
 #define POLL_MS 1000
 #define STALE_MS 3000 /* an older poll is ignored */
-/* While a kind has no worker: */
-#define SINGLES_MIN 1000 /* messages in its queue before bundles are used; a scaler wants a slot for each */
-#define TINY_US 100      /* of a bundled job, at most: demand.lua assumes this length until a worker has measured it */
-#define CLAIMED_MS 5000  /* no poll has found a running job for so long; a single poll can miss short jobs */
+#define TINY_US 100   /* SMALL_USUAL_S in demand.lua */
 
 struct entry {
     struct entry *next;
@@ -68,14 +62,11 @@ struct bundler {
     uv_idle_t       idle; /* publishes the jobs of one loop iteration together */
     bool            is_stopped;
     char            codes[KIND_COUNT];   /* from lua/fleet/readers.lua */
-    bool            takes_large;         /* likewise */
     size_t          bytes_in_flight;     /* of all bundles */
     int             polls;               /* in flight */
     int64_t         asked_ms;            /* mono: of the oldest of them, or earlier */
     int64_t         polled_ms;           /* mono; 0: nothing yet */
     int64_t         offset_ms;           /* the store's clock minus the monotonic clock */
-    int64_t      claimed_ms[KIND_COUNT]; /* mono: of the last STORE_BUNDLES_UNREAD; 0: none since bundles were read */
-    int64_t      singles[KIND_COUNT];    /* in the kind's queue: the last depth, plus our messages since */
     struct queue queues[KIND_COUNT][BROKER_LANES];
 };
 
@@ -91,14 +82,7 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     b->polled_ms = mono_ms();
     b->offset_ms = reply->now_ms - b->polled_ms;
     store_clock_set(&b->gw->clock, reply->now_ms, b->polled_ms - b->asked_ms);
-    b->takes_large = reply->takes_large;
     memcpy(b->codes, reply->data, KIND_COUNT);
-    for (int i = 0; i < KIND_COUNT; i++) {
-        if (b->codes[i] == STORE_BUNDLES_UNREAD)
-            b->claimed_ms[i] = b->polled_ms;
-        else if (b->codes[i] == STORE_BUNDLES_READ) /* the depths are not polled meanwhile */
-            b->claimed_ms[i] = b->singles[i] = 0;
-    }
 }
 
 void bundler_poll(struct bundler *b)
@@ -120,47 +104,27 @@ static bool is_known(const struct bundler *b) { return b->polled_ms && mono_ms()
 
 void bundler_pause(struct bundler *b, int kind) { b->codes[kind] = STORE_BUNDLES_PAUSED; }
 
-void bundler_on_depths(struct bundler *b, const int64_t *ready) { memcpy(b->singles, ready, sizeof b->singles); }
-
-void bundler_count_singles(struct bundler *b, int kind, size_t count) { b->singles[kind] += (int64_t)count; }
-
-bool bundles_are_orphaned(const struct bundler *b, int kind)
-{
-    return is_known(b) && (b->codes[kind] == STORE_BUNDLES_UNREAD || b->codes[kind] == STORE_BUNDLES_IDLE);
-}
-
-bool bundles_may_wait(const struct bundler *b, int kind)
-{
-    return b->codes[kind] == STORE_BUNDLES_IDLE && b->singles[kind] >= SINGLES_MIN &&
-           (!b->claimed_ms[kind] || b->polled_ms - b->claimed_ms[kind] >= CLAIMED_MS);
-}
-
 static bool is_bundling(const struct bundler *b, int kind, double work_us)
 {
-    if (b->codes[kind] == STORE_BUNDLES_READ)
-        return work_us <= WORK_US_MAX;
-    return work_us <= TINY_US && bundles_may_wait(b, kind);
-}
-
-/* The next worker of a kind that has none may take only small bundles. */
-static size_t bytes_max(const struct bundler *b, int kind)
-{
-    return b->takes_large && b->codes[kind] == STORE_BUNDLES_READ ? BUNDLE_LARGE_BYTES : BUNDLE_BYTES_MAX;
+    return b->codes[kind] != STORE_BUNDLES_PAUSED &&
+           work_us <= (b->codes[kind] == STORE_BUNDLES_READ ? WORK_US_MAX : TINY_US);
 }
 
 /* The worker would republish a job that does not fit into its executor's memory. A bundle is a second copy of its
  * inputs, which the memory for bodies does not count; a single message needs none. */
-static bool has_small_input(const struct bundler *b, int kind, const struct msg *m)
+static bool has_small_input(const struct bundler *b, const struct msg *m)
 {
-    return bundle_takes(b->bytes_in_flight < IN_FLIGHT_BYTES ? bytes_max(b, kind) : BUNDLE_BYTES_MAX, m) &&
-           m->body_len + BUNDLE_JOB_BYTES <= b->gw->limits.inline_max;
+    size_t bytes = m->body_len + BUNDLE_JOB_BYTES;
+
+    return bytes <= BUNDLE_BYTES_MAX / 4 && bytes <= b->gw->limits.inline_max &&
+           (b->bytes_in_flight < IN_FLIGHT_BYTES || !bundle_is_large_job(m));
 }
 
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes)
 {
     return kinds[kind]->work_us && is_known(b) && is_bundling(b, kind, work_us) && !m->deadline_ms &&
            !msg_starts_ms(m) && !m->options[JOB_OPTION_after] && !*m->refs && !m->options[JOB_OPTION_output_object] &&
-           has_small_input(b, kind, m) && result_bytes <= BUNDLE_RESULT_MAX && store_is_up(b->gw->store) &&
+           has_small_input(b, m) && result_bytes <= BUNDLE_RESULT_MAX && store_is_up(b->gw->store) &&
            store_percent_full(b->gw->store) < STORE_NEARLY_FULL && broker_publisher_is_up(b->gw->broker) &&
            broker_queue_confirms(b->gw->broker, b->gw->bundle_queues[kind]);
 }
@@ -223,8 +187,8 @@ static bool fits(const struct bundle *bundle, double work_us, const struct entry
 {
     size_t bytes = bundle->body.len + e->msg->body_len + strlen(e->msg->params) + BUNDLE_JOB_BYTES;
 
-    return !bundle->count || (bundle->count < BUNDLE_JOBS_MAX && work_us + e->work_us <= WORK_US_MAX &&
-                              bytes <= bytes_max(bundle->bundler, bundle->kind));
+    return !bundle->count ||
+           (bundle->count < BUNDLE_JOBS_MAX && work_us + e->work_us <= WORK_US_MAX && bytes <= BUNDLE_BYTES_MAX);
 }
 
 /* Moves the first waiting job, and further jobs of the same sender, into the bundle. */
@@ -370,9 +334,9 @@ static void on_idle(uv_idle_t *idle)
 }
 
 /* A full queue does not linger. */
-static bool is_full(const struct queue *q, size_t bytes)
+static bool is_full(const struct queue *q)
 {
-    return q->count >= BUNDLE_JOBS_MAX || q->bytes >= bytes || (q->count && q->work_us >= WORK_US_MAX);
+    return q->count >= BUNDLE_JOBS_MAX || q->bytes >= BUNDLE_BYTES_MAX || (q->count && q->work_us >= WORK_US_MAX);
 }
 
 void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, store_fn *dropped,
@@ -391,7 +355,7 @@ void bundler_add(struct bundler *b, int kind, struct msg *m, double work_us, sto
     if (b->is_stopped)
         return;
     uv_idle_start(&b->idle, on_idle);
-    while (is_full(q, bytes_max(b, kind)))
+    while (is_full(q))
         send_bundle(b, kind, lane);
 }
 

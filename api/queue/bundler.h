@@ -10,18 +10,9 @@ struct bundler;
 struct gateway;
 
 void bundler_start(struct gateway *gw);
-void bundler_stop(struct gateway *gw);                        /* unpublished jobs end with BROKER_DOWN */
-void bundler_poll(struct bundler *b);                         /* asks the store now which kinds may be bundled */
-void bundler_pause(struct bundler *b, int kind);              /* stops bundling a paused kind before the next poll */
-bool bundles_are_orphaned(const struct bundler *b, int kind); /* no live worker consumes them */
-
-/* Returns true if orphaned bundles need not be split: the kind has no worker, and its queue is long enough to start
- * many. */
-bool bundles_may_wait(const struct bundler *b, int kind);
-
-/* These track the length of each kind's queue. ready: the broker's depths. count: messages that it has confirmed. */
-void bundler_on_depths(struct bundler *b, const int64_t *ready);
-void bundler_count_singles(struct bundler *b, int kind, size_t count);
+void bundler_stop(struct gateway *gw);           /* unpublished jobs end with BROKER_DOWN */
+void bundler_poll(struct bundler *b);            /* asks the store now which kinds may be bundled */
+void bundler_pause(struct bundler *b, int kind); /* stops bundling a paused kind before the next poll */
 
 /* Returns true if this job may go into a bundle now. work_us and result_bytes are the kind's estimates. */
 bool bundler_accepts(const struct bundler *b, int kind, const struct msg *m, double work_us, uint64_t result_bytes);

@@ -8,7 +8,7 @@
 struct delayed;
 struct gateway;
 
-#define DUE_CHANNEL 1 /* consumes millrace.due; repair/requeue.c has channel 0 */
+#define DUE_CHANNEL 1 /* consumes millrace.due; repair/strays.c has channel 0 */
 
 void delayed_start(struct gateway *gw);
 void delayed_stop(struct gateway *gw);

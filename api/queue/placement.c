@@ -172,15 +172,12 @@ enum err placement_check(const struct gateway *gw, struct msg *m, struct fault *
 
 void placement_mark(const struct gateway *gw, struct msg *m)
 {
-    const char       *name = m->options[JOB_OPTION_pool];
     const struct key *key = has_pools(m) ? key_of(gw, m) : NULL;
 
-    if (!name && !key) /* if the key is gone, the mark is all that is known of its limits */
-        return;
-    if (name ? pool_is_default(name) : permits(key, POOL_DEFAULT))
-        msg_unmark_pool(m);
-    else if (*m->pool) /* a job for which no other pool was found could not run at all */
-        msg_mark_pool(m);
+    if (m->options[JOB_OPTION_pool] || (key && permits(key, POOL_DEFAULT)))
+        m->excludes_default = 0;
+    else if (key && *m->pool) /* a job for which no other pool was found could not run at all */
+        m->excludes_default = 1;
 }
 
 /* ---- accepted jobs ---- */

@@ -14,7 +14,7 @@ enum err placement_check(const struct gateway *gw, struct msg *m, struct fault *
 /* Sets m->pool if a pool fits the job, so that a lost record is recreated there. */
 void placement_guess(const struct gateway *gw, struct msg *m);
 
-/* Adds PARAMS_POOL_MARK if the job must not run in the default pool, and removes it if its key now permits that. */
+/* Sets excludes_default by the job's key. If the key is gone, that field is all that is known of its limits. */
 void placement_mark(const struct gateway *gw, struct msg *m);
 
 /* As lane_router_send, for a job that was accepted earlier: first places it anew, and writes that into its record.

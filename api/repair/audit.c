@@ -260,20 +260,6 @@ static int64_t count_accepted(const json_t *books, int queue)
     return count_of(audit_kind(books, queues_kind(queue)), "accepted");
 }
 
-/* A gateway of release 0.3.0 sends a pool's job to millrace.run, so spare messages there count for the pools. */
-static void count_for_pools(struct balance *b)
-{
-    for (int i = KIND_COUNT; i < WORK_QUEUES_MAX; i++) {
-        int64_t spare = b->ready[KIND_ID_run] - b->bare[KIND_ID_run], missing = b->bare[i] - b->ready[i];
-        int64_t moved = spare < missing ? spare : missing;
-
-        if (moved > 0 && b->ready[i] >= 0) {
-            b->ready[KIND_ID_run] -= moved;
-            b->ready[i] += moved;
-        }
-    }
-}
-
 /* lost.lua also knows which jobs were overtaken, so it finds those that bundles and delayed messages hide here. */
 static int64_t count_missing(struct audits *a)
 {
@@ -312,7 +298,6 @@ static void set_bare(struct audits *a)
         if (!a->balance.bare[i] && a->balance.ready[i] < 0)
             a->balance.ready[i] = 0; /* nobody waits for a message: as good as known */
     }
-    count_for_pools(&a->balance);
     if (!has_bare && a->balance.delayed < 0)
         a->balance.delayed = 0;
     a->balance.outbox = count_of(json_object_get(a->books, "outbox"), "count");

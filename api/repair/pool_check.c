@@ -5,7 +5,6 @@
 #include "api/repair/pool_check.h"
 
 #include "api/gateway.h"
-#include "api/repair/tasks.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/member.h"
@@ -19,7 +18,6 @@
 struct pool_check {
     struct gateway *gw;
     struct ticker   ticker;
-    int64_t         asked_ms;    /* mono */
     json_t         *quiet_until; /* owned: pool -> mono ms */
 };
 
@@ -54,8 +52,8 @@ static void on_checked(void *ctx, const struct store_reply *reply)
         return;
     }
     found = json_loadb(reply->data, reply->data_len, 0, NULL);
-    warn(c, json_object_get(found, "undeclared"));
-    ticker_rest(&c->ticker, count_of(found, "repaired") ? tasks_pause_ms(c->asked_ms) : PERIOD_MS);
+    warn(c, found);
+    ticker_rest(&c->ticker, PERIOD_MS);
     json_decref(found);
 }
 
@@ -64,7 +62,6 @@ static void on_tick(void *ctx)
     struct pool_check    *c = ctx;
     const struct gateway *gw = c->gw;
 
-    c->asked_ms = mono_ms();
     c->ticker.is_busy = true;
     store_check_pools(gw->store, gw->queue_names + KIND_COUNT, gw->work_queue_count - KIND_COUNT, on_checked, c);
 }

@@ -13,14 +13,14 @@
 #include "common/member.h"
 
 #define DELETED_MS 86400000 /* how long a deletion is remembered, as in the store */
-#define READ_ALL_MS 10000   /* older gateways change schedules without recording the change */
+#define ADOPT_MS 10000      /* between two dry runs for a schedule */
 
 struct backup {
     struct gateway *gw;
     json_t         *all;       /* owned: id -> fields as JSON text, or time of deletion (monotonic ms) */
     char            since[24]; /* the last change that was read */
     int64_t         epoch;     /* of the store that has this whole copy */
-    int64_t         read_ms;   /* of the last full read, monotonic */
+    int64_t         reread_ms; /* mono: when to read all schedules again; 0: never */
     int             in_flight; /* store calls */
 };
 
@@ -58,7 +58,7 @@ static void on_checked(void *ctx, const struct outcome *outcome)
 }
 
 /* Release 0.2.0 did not store what a schedule's job refers to; a dry run of the job finds out. A failed dry run is
- * repeated with each full read, which also renews the age of the blobs that it opens. */
+ * repeated, which also renews the age of the blobs that it opens. */
 static void adopt(struct gateway *gw, const struct store_item *item)
 {
     json_t          *fields = json_loadb(item->data, item->len, 0, NULL);
@@ -89,8 +89,10 @@ static void on_changes(void *ctx, const struct store_reply *reply)
     snprintf(b->since, sizeof b->since, "%s", reply->items->id);
     for (size_t i = 1; i < reply->item_count; i++) {
         backup_note(b, reply->items[i].id, reply->items[i].data);
-        if (lacks_needs(reply->items[i].data) && !b->gw->is_stopping)
+        if (lacks_needs(reply->items[i].data) && !b->gw->is_stopping) {
             adopt(b->gw, &reply->items[i]);
+            b->reread_ms = mono_ms() + ADOPT_MS;
+        }
     }
     forget_old_deletions(b);
 }
@@ -126,8 +128,8 @@ void backup_update(struct backup *b)
         return;
     if (b->epoch != store_epoch(b->gw->store))
         restore(b);
-    if (mono_ms() - b->read_ms > READ_ALL_MS) {
-        b->read_ms = mono_ms();
+    if (b->reread_ms && mono_ms() >= b->reread_ms) {
+        b->reread_ms = 0;
         strcpy(b->since, "0");
     }
     b->in_flight++;

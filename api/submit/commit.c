@@ -251,9 +251,9 @@ static void create_record(struct submit *s)
     buf_free(&own);
 }
 
-/* A derived id is also the job's key, by which EARLIER and gateways up to release 0.3.0 find a repeat. Most jobs have
- * it in the record alone, which keeps messages and the redo ring small. With own blobs or objects the message has it,
- * so that a lost record gets it back: the repeat of such a job may differ from it, or fail. */
+/* A derived id is also the job's key, by which EARLIER finds a repeat. Most jobs have it in the record alone, which
+ * keeps messages and the redo ring small. With own blobs or objects the message has it, so that a lost record gets it
+ * back: the repeat of such a job may differ from it, or fail. */
 static void use_id_as_key(struct submit *s)
 {
     struct msg *m = s->msg;
@@ -331,8 +331,6 @@ static void on_published(void *ctx, enum broker_outcome outcome)
         spill_keep(s->spill); /* a worker may have the message already */
     FAULT_POINT("submit-accept", 0);
     s->is_confirmed = outcome == BROKER_CONFIRMED;
-    if (s->is_confirmed)
-        bundler_count_singles(s->gw->bundler, s->kind_id, 1);
     s->go(s, ACCEPT);
 }
 

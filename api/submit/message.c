@@ -247,8 +247,6 @@ static enum err build(struct submit *s, struct taken *input, struct fault *why)
     args_to_json(s->kind, s->args, &params);
     free(m->params);
     m->params = buf_detach(&params);
-    if (m->options[JOB_OPTION_output_object])
-        m->params = params_mark_output(m->params);
     m->body_len = input->body.len;
     m->body = m->body_len ? buf_detach(&input->body) : NULL;
     if (input->refs.len) {

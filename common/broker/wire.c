@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/job/in_place.h"
+#include "common/job/stored_marks.h"
 #include "common/str.h"
 
 #define HEADER_FIXED_BYTES 12 /* class, weight, body size; the properties follow */
@@ -38,6 +38,7 @@ static const struct header headers[] = {
     {"member", HEADER_INT, offsetof(struct msg, member), 0, true},
     TEXT(group, true),
     {"attempts_max", HEADER_INT, offsetof(struct msg, attempts_max), 0, true},
+    {"excludes_default", HEADER_INT, offsetof(struct msg, excludes_default), 0, true},
     TEXT(copy, false),
     {"epoch", HEADER_INT, offsetof(struct msg, epoch), 0, false},
     {"attempt", HEADER_INT, offsetof(struct msg, attempt), 0, false},
@@ -86,7 +87,7 @@ size_t wire_room(const struct msg *m)
     return room;
 }
 
-static bool encode(const struct msg *m, amqp_bytes_t room, size_t *len)
+bool wire_encode(const struct msg *m, amqp_bytes_t room, size_t *len)
 {
     amqp_table_entry_t      entries[HEADER_COUNT + JOB_OPTION_COUNT];
     amqp_basic_properties_t p = {
@@ -113,15 +114,6 @@ static bool encode(const struct msg *m, amqp_bytes_t room, size_t *len)
         return false;
     *len = HEADER_FIXED_BYTES + (size_t)n;
     return true;
-}
-
-bool wire_encode(const struct msg *m, amqp_bytes_t room, size_t *len)
-{
-    struct msg *masked = msg_is_in_place(m) ? msg_mask_cores(m) : NULL;
-    bool        is_encoded = encode(masked ? masked : m, room, len);
-
-    msg_free(masked);
-    return is_encoded;
 }
 
 /* ---- reading ---- */
@@ -295,8 +287,7 @@ struct msg *wire_decode(amqp_bytes_t payload, amqp_pool_t *pool, const char *kin
         complain(bad, "content-type", "is too long or more than printable ASCII");
     if (p->_flags & AMQP_BASIC_HEADERS_FLAG)
         read_headers(m, &p->headers, bad);
-    msg_restore_pool(m);
-    msg_unmask_cores(m);
+    stored_marks_read(m);
     if (bad->err) { /* it must fail where it is: a copy for another pool would hide the fault */
         free(m->options[JOB_OPTION_pool]);
         m->options[JOB_OPTION_pool] = NULL;

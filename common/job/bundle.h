@@ -15,21 +15,14 @@
 #include "common/job/msg.h"
 
 #define BUNDLE_SUFFIX ".bundles"
-#define BUNDLE_JOBS_MAX 256        /* in one message */
-#define BUNDLE_BYTES_MAX 65536     /* of the body; a single job may fill a whole message */
-#define BUNDLE_LARGE_BYTES 1048576 /* the same while all workers state this limit (lua/fleet/beat.lua) */
-#define BUNDLE_JOB_BYTES 512       /* approximate size of a job without body and params */
-#define BUNDLE_RESULT_MAX 8192     /* per job: the most that a record holds */
+#define BUNDLE_JOBS_MAX 256      /* in one message */
+#define BUNDLE_BYTES_MAX 1048576 /* of the body */
+#define BUNDLE_JOB_BYTES 512     /* approximate size of a job without body and params */
+#define BUNDLE_RESULT_MAX 8192   /* per job: the most that a record holds */
 #define BUNDLE_TYPE "application/vnd.millrace.bundle"
 
-/* Whether a bundle of this size has room for four jobs with m's input. */
-static inline bool bundle_takes(size_t bytes, const struct msg *m)
-{
-    return m->body_len + BUNDLE_JOB_BYTES <= bytes / 4;
-}
-
-/* Whether m fits only into the bundles of BUNDLE_LARGE_BYTES. */
-static inline bool bundle_is_large_job(const struct msg *m) { return !bundle_takes(BUNDLE_BYTES_MAX, m); }
+/* A large job gets a record before its bundle is published, with its parameters and estimate. */
+static inline bool bundle_is_large_job(const struct msg *m) { return m->body_len + BUNDLE_JOB_BYTES > 16384; }
 
 /* Writes the name of a kind's bundle queue, without the prefix of all queues. */
 void bundle_queue(const char *kind, char out[KIND_BYTES]);

@@ -18,13 +18,6 @@ struct msg;
 
 bool msg_is_in_place(const struct msg *m);
 
-/* Returns the message as the broker gets it (owned): it asks for 1,024 cores, and has the real number in its params.
- * Older workers never claim a job that is too large for them, so they can neither fail it nor take it over. */
-struct msg *msg_mask_cores(const struct msg *m);
-
-/* The reverse. Other messages stay as they are. */
-void msg_unmask_cores(struct msg *m);
-
 /* A worker's permission for one attempt, in memory that it shares with the executor and the guard. The guard sets
  * `guard` and then reads is_revoked. The worker revokes in the other order, so one of them always sees the other. */
 struct in_place_permit {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* job_options.h - the options that jobs of every kind accept, generated from job_options.def.
  *
- * An option is sent as an AMQP header, not in params: older workers refuse unknown parameters but ignore unknown
- * headers. The record stores it under the same name. Values are always strings; numbers and times are plain digits. */
+ * An option is sent as an AMQP header, and the record stores it under the same name.
+ * Values are always strings; numbers and times are plain digits. */
 #ifndef MILLRACE_JOB_OPTIONS_H
 #define MILLRACE_JOB_OPTIONS_H
 

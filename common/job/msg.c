@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/job/in_place.h"
+#include "common/job/stored_marks.h"
 #include "common/job/pool.h"
 #include "common/str.h"
 
@@ -88,82 +88,10 @@ static void pack_integer(struct buf *out, const char *name, int64_t value)
     buf_int(out, value);
 }
 
-#define MARKED "{\"" PARAMS_OUTPUT_MARK "\":1"
-
-char *params_mark_output(char *params)
-{
-    char *marked = xprintf(MARKED "%s%s", params[1] == '}' ? "" : ",", params + 1);
-
-    free(params);
-    return marked;
-}
-
-bool params_have_output_mark(const char *params) { return strncmp(params, MARKED, strlen(MARKED)) == 0; }
-
-static char *without_mark(const char *params)
-{
-    if (!params_have_output_mark(params))
-        return xstrdup(params);
-    params += strlen(MARKED);
-    return xprintf("{%s", params + (*params == ','));
-}
-
-/* No argument or variable can contain this text, because JSON escapes their quotes. */
-#define POOL_MARKED "\"" PARAMS_POOL_MARK "\":\""
-
-/* Removes the member and one comma. It can be the last member, since rewrite.lua appends it. */
-static char *cut_pool_mark(char *params)
-{
-    char *from = strstr(params, POOL_MARKED), *to = from ? strpbrk(from, ",}") : NULL;
-
-    if (!to)
-        return params;
-    if (*to == ',')
-        to++;
-    else if (from > params && from[-1] == ',')
-        from--;
-    memmove(from, to, strlen(to) + 1);
-    return params;
-}
-
-/* The mark comes first, or after that of the output. */
-void msg_mark_pool(struct msg *m)
-{
-    const char *pool = m->options[JOB_OPTION_pool];
-    char       *old = m->params;
-    int         at = params_have_output_mark(old) ? (int)strlen(MARKED ",") : 1;
-    bool        is_empty = strlen(old) <= (size_t)at + 1; /* then no worker can run the job */
-
-    if (is_empty || strstr(old, POOL_MARKED))
-        return;
-    m->params = xprintf("%.*s" POOL_MARKED "%s\",%s", at, old, pool ? pool : "", old + at);
-    free(old);
-}
-
-void msg_unmark_pool(struct msg *m) { cut_pool_mark(m->params); }
-
-bool msg_key_excludes_default(const struct msg *m)
-{
-    return strcmp(m->kind, POOL_KIND) == 0 && strstr(m->params, POOL_MARKED "\"");
-}
-
 static void set_option(struct msg *m, enum job_option option, const char *value)
 {
     free(m->options[option]);
     m->options[option] = *value ? xstrdup(value) : NULL;
-}
-
-void msg_restore_pool(struct msg *m)
-{
-    const char *mark = m->options[JOB_OPTION_pool] ? NULL : strstr(m->params, POOL_MARKED);
-    char        name[POOL_BYTES];
-
-    if (!mark)
-        return;
-    mark += strlen(POOL_MARKED);
-    snprintf(name, sizeof name, "%.*s", (int)strcspn(mark, "\""), mark);
-    if (pool_name_is_valid(name))
-        set_option(m, JOB_OPTION_pool, name);
 }
 
 void msg_apply_placing(struct msg *m, const struct placing *placing)
@@ -179,7 +107,7 @@ void msg_apply_placing(struct msg *m, const struct placing *placing)
 /* args_to_json prints lists last, in the order of their names. No string can contain the text: it has bare quotes. */
 char *msg_shown_params(const struct msg *m)
 {
-    char *shown = cut_pool_mark(without_mark(m->params)), *variables = strstr(shown, ",\"set\":[");
+    char *shown = xstrdup(m->params), *variables = strstr(shown, ",\"set\":[");
 
     if (variables)
         memcpy(variables, "}", sizeof "}");
@@ -204,6 +132,7 @@ void msg_pack(const struct msg *m, struct buf *out)
     pack_integer(out, "member", m->member);
     pack_text(out, "group", m->group);
     pack_integer(out, "attempts_max", m->attempts_max);
+    pack_integer(out, "excludes_default", m->excludes_default);
     for (int i = 0; i < JOB_OPTION_COUNT; i++)
         pack_text(out, job_options[i].name, m->options[i] ? m->options[i] : "");
     pack_text(out, "params", m->params);
@@ -266,8 +195,6 @@ static bool unpack_fields(json_t *line, struct msg *m, int64_t *body_len)
         m->refs = xstrdup(refs);
     }
     unpack_options(line, m);
-    msg_restore_pool(m);
-    msg_unmask_cores(m);
     return unpack_text(line, "id", m->id, sizeof m->id) && unpack_text(line, "kind", m->kind, sizeof m->kind) &&
            unpack_text(line, "placed", m->pool, sizeof m->pool) && /* only from outbox_take.lua */
            unpack_text(line, "content_type", m->content_type, sizeof m->content_type) &&
@@ -279,6 +206,7 @@ static bool unpack_fields(json_t *line, struct msg *m, int64_t *body_len)
            unpack_text(line, "traceparent", m->traceparent, sizeof m->traceparent) &&
            unpack_text(line, "parent", m->parent, sizeof m->parent) && unpack_integer(line, "member", &m->member) &&
            unpack_text(line, "group", m->group, sizeof m->group) &&
+           unpack_integer(line, "excludes_default", &m->excludes_default) &&
            unpack_integer(line, "attempts_max", &m->attempts_max) && unpack_integer(line, "body", body_len);
 }
 
@@ -305,6 +233,7 @@ enum err msg_unpack(const void *packed, size_t len, struct msg **out, struct fau
     if (!e) {
         m->body_len = (size_t)body_len;
         m->body = body_len ? xmemdup(newline + 1, (size_t)body_len) : NULL;
+        stored_marks_read(m);
         *out = m;
         m = NULL;
     }

@@ -45,6 +45,7 @@ struct msg {
     int64_t member;                         /* number within the group, from 0 */
     char    group[JOB_ID_BYTES];            /* of a client's jobs, whose member it is; "" of none */
     int64_t attempts_max;                   /* runs that it may spend on errors of its own; 0: as many as is usual */
+    int64_t excludes_default;               /* 1: its sender's key does not permit the default pool */
     char   *options[JOB_OPTION_COUNT];      /* owned: of job_options.def; NULL where it has none */
     char   *params;                         /* owned: JSON object of the kind's parameters, never NULL */
     char   *refs;                           /* owned: JSON of the blobs that are input, "" without; kinds/kind.h */
@@ -72,31 +73,14 @@ void        msg_free(struct msg *m);
 /* Before this time (wall) the job may not start; 0: it may at once. */
 int64_t msg_starts_ms(const struct msg *m);
 
-/* The params of a job with the option output_object begin with this member. A worker that does not know the option
- * would ignore it and complete the job without its object, but it refuses an unknown parameter. */
-#define PARAMS_OUTPUT_MARK "job.output"
-
-/* Adds the mark to params (owned), and returns them. */
-char *params_mark_output(char *params);
-bool  params_have_output_mark(const char *params);
-
-/* Likewise for a job that must not run in the default pool. The value is the pool that the job names, or "". */
-#define PARAMS_POOL_MARK "job.pool"
-void msg_mark_pool(struct msg *m);
-void msg_unmark_pool(struct msg *m);
-bool msg_key_excludes_default(const struct msg *m); /* it has the mark "" */
-
-/* Restores the option pool from the mark, since release 0.3.0 forwards a message without it. */
-void msg_restore_pool(struct msg *m);
-
 /* The fields in which a job's record overrules its message; "" if absent. */
 struct placing {
     char placed[POOL_BYTES], pool[POOL_BYTES], memory[20], memory_max[20];
 };
 void msg_apply_placing(struct msg *m, const struct placing *placing);
 
-/* Returns params as a record may show them (owned): without the marks, and without the variables of a program, which
- * may be secrets. The message must be one that this gateway has built. */
+/* Returns params as a record may show them (owned): without the variables of a program, which may be secrets.
+ * The message must be one that this gateway has built. */
 char *msg_shown_params(const struct msg *m);
 
 /* Appends the packed form. */

@@ -2,7 +2,7 @@
 /* pool.h - pools: sets of workers for the kind `run` that have a work queue of their own (docs/operate/pools.md).
  *
  * The work queue of the pool NAME is run-NAME, without a dot, since released ScaledObjects count all queues that begin
- * with "millrace.run.". That of the pool `default` is run, which older releases know. */
+ * with "millrace.run.". That of the pool `default` is run. */
 #ifndef MILLRACE_POOL_H
 #define MILLRACE_POOL_H
 

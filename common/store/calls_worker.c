@@ -429,7 +429,7 @@ void store_offer(struct store *s, const char *worker, const char *offer, store_f
 }
 
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
-                const char *bundles, const char *profile, int busy, store_fn *fn, void *ctx)
+                const char *profile, int busy, store_fn *fn, void *ctx)
 {
     struct call *c = call_new(s, SCRIPT_beat, fn, ctx);
 
@@ -437,7 +437,6 @@ void store_beat(struct store *s, const char *worker, const char *json, const cha
     call_text(c, json);
     call_text(c, samples);
     call_text(c, slots);
-    call_text(c, bundles);
     call_text(c, profile);
     call_int(c, busy);
     call_run(c);

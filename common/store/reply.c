@@ -512,7 +512,6 @@ static bool read_bundle(const redisReply *r, struct reply_parts *out)
 static bool read_readers(const redisReply *r, struct reply_parts *out)
 {
     out->reply.now_ms = integer_at(r, 2);
-    out->reply.takes_large = integer_at(r, 3) == 1;
     return out->reply.now_ms > 0 && read_text(r, 1, &out->reply);
 }
 

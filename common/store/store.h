@@ -116,7 +116,6 @@ struct store_reply {
     const char *awaited; /* HELD: the attempt in place that may still run, or NULL */
     bool        is_paused;       /* LATER: only because the job's kind is paused */
     bool        is_drained;      /* store_beat: the worker must finish its jobs and exit */
-    bool        takes_large;     /* store_readers: every worker that consumes bundles takes BUNDLE_LARGE_BYTES */
     bool        is_limited;      /* LATER: the sender is at its slot limit */
     bool        must_run_alone;  /* LATER: claim again with the lease's is_alone */
     bool        is_other_tiling; /* split: the job already has another tiling */

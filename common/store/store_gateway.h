@@ -41,13 +41,8 @@ void store_place(struct store *s, const struct msg *m, const char *pool, const c
  * output object as it is now, or "". */
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx);
 
-/* OK with now_ms, takes_large, and in data one of these codes for each kind; FULL. */
-enum store_bundling {
-    STORE_BUNDLES_READ = 'y',
-    STORE_BUNDLES_UNREAD = 'n', /* jobs are running, but no worker consumes bundles */
-    STORE_BUNDLES_IDLE = 'i',   /* none consumes them, and no job is running */
-    STORE_BUNDLES_PAUSED = 'p'
-};
+/* OK with now_ms, and in data one of these codes for each kind; FULL. */
+enum store_bundling { STORE_BUNDLES_READ = 'y', STORE_BUNDLES_UNREAD = 'n', STORE_BUNDLES_PAUSED = 'p' };
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx);
 
 /* Assigns a lane to a sender's next jobs. Answers OK with data: the lane's number, and own, guest or limited. */
@@ -295,7 +290,7 @@ void store_evictions(struct store *s, store_fn *fn, void *ctx);
 void store_set_evictable(struct store *s, int64_t bytes);
 int  store_percent_needed(const struct store *s);
 
-/* Finds pools in use besides those with these queues, and repairs some indexes. OK with data (JSON, pools.lua). */
+/* Finds pools in use besides those with these queues. OK with data (JSON, pools.lua). */
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx);
 
 /* Runs one step of a task of tasks.lua; id "": of any task that no gateway is running. Answers OK with last_id (the

@@ -166,11 +166,11 @@ void store_finish_all(struct store *s, const struct store_batch *batch, const st
 /* ---- the fleet ---- */
 
 /* The worker's heartbeat, kept for 5 s. json: an object for /stats. samples: JSON [[name, bucket, n], ..] to add to the
- * histograms; bucket: of histogram.h, "sum" or "count". slots: a JSON array of its running jobs. bundles: the kinds
- * whose bundles it consumes, as KIND=BYTES. Answers OK with workers, now_ms, and the paused kinds in data. Kinds are
- * separated by spaces. profile, busy: the members of json that census.lua counts. */
+ * histograms; bucket: of histogram.h, "sum" or "count". slots: a JSON array of its running jobs. profile, busy: the
+ * members of json that census.lua counts. Answers OK with workers, now_ms, and in data the paused kinds, separated by
+ * spaces. */
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
-                const char *bundles, const char *profile, int busy, store_fn *fn, void *ctx);
+                const char *profile, int busy, store_fn *fn, void *ctx);
 
 /* Reports what the worker offers to programs (offers.lua); "" withdraws it. OK with data: a JSON array of its lacks. */
 void store_offer(struct store *s, const char *worker, const char *offer, store_fn *fn, void *ctx);

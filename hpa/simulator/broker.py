@@ -44,9 +44,7 @@ class Bundle:
 
 
 class Queue:
-    """counts_bundles: the scaler asks for their queue, too."""
-
-    def __init__(self, clock, intervals, name, counts_bundles):
+    def __init__(self, clock, intervals, name):
         dice = clock.dice(f"statistics {name}")
         self._clock = clock
         self._collects_every = intervals.sample_interval
@@ -55,8 +53,6 @@ class Queue:
         self.ready = deque()
         self.bundles = deque()  # ready, in the second queue
         self.unacknowledged = 0  # of both
-        self._unacknowledged_bundles = 0
-        self._counts_bundles = counts_bundles
         self._had_bundle = False  # the two take turns
         self.is_paused = False  # its kind: nobody consumes
         clock.every(intervals.queue_interval, dice.random() * intervals.queue_interval, self._tell)
@@ -76,16 +72,14 @@ class Queue:
     def take(self):
         self.unacknowledged += 1
         self._had_bundle = bool(self.bundles) and not (self._had_bundle and self.ready)
-        self._unacknowledged_bundles += self._had_bundle
         return (self.bundles if self._had_bundle else self.ready).popleft()
 
-    def acknowledge(self, message):
+    def acknowledge(self):
         self.unacknowledged -= 1
-        self._unacknowledged_bundles -= isinstance(message, Bundle)
 
     def requeue(self, message):
         """Handed back, or lost with its consumer: it goes where it came from."""
-        self.acknowledge(message)
+        self.acknowledge()
         self._place(message).appendleft(message)
 
     def __len__(self):
@@ -97,9 +91,7 @@ class Queue:
 
     def counted(self):
         """(ready, unacknowledged) messages of the queues that the scaler asks for, at this moment."""
-        if self._counts_bundles:
-            return len(self.ready) + len(self.bundles), self.unacknowledged
-        return len(self.ready), self.unacknowledged - self._unacknowledged_bundles
+        return len(self.ready) + len(self.bundles), self.unacknowledged
 
     def as_reported(self):
         """(ready, unacknowledged), as the API says at this moment."""

@@ -93,10 +93,10 @@ class Cluster:
     def _add(self, name, kinds):
         settings, clock, diary = self.settings, self.clock, self.diary
         workload, scale = settings.workloads[name], settings.scales[name]
-        queues = {kind: Queue(clock, settings.broker, scale.queue, scale.counts_bundles) for kind in kinds}
+        queues = {kind: Queue(clock, settings.broker, scale.queue) for kind in kinds}
         crew = self.crews[name] = Crew(clock, diary, workload, settings.world, queues, self.tally)
         crew.on_gone = self._gone
-        gateways = {kind: Gateway(clock, diary, settings, kind, crew) for kind in kinds}
+        gateways = {kind: Gateway(clock, settings, kind, crew) for kind in kinds}
         self.queues.update(queues)
         self.gateways.update(gateways)
         deployment = self.deployments[name] = Deployment(clock, diary, workload, settings.world, crew, self.scheduler)

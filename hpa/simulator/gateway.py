@@ -1,16 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Simulates how the gateway turns jobs into messages (api/queue/bundler.c and api/repair/requeue.c), and GET /scaling.
+"""Simulates how the gateway turns jobs into messages (api/queue/bundler.c), and GET /scaling.
 
-A small job is published at once if no bundle waits for its confirm, and otherwise with the next bundle. Bundles are
-used while a worker is known to read them, and for tiny jobs behind a long queue. Otherwise each job gets its own
-message, and queued bundles are split.
+A small job is published at once if no bundle waits for its confirm, and otherwise with the next bundle. A kind without
+workers bundles only tiny jobs.
 """
 
 import itertools
 from collections.abc import Iterator
 
 from simulator.broker import Bundle, Job, Queue
-from simulator.clock import Clock, Diary
+from simulator.clock import Clock
 from simulator.demand import Demand, Sums
 from simulator.pods import Crew
 from simulator.settings import Settings
@@ -19,8 +18,8 @@ from simulator.settings import Settings
 class Gateway:
     """The gateway's handling of one kind."""
 
-    def __init__(self, clock: Clock, diary: Diary, settings: Settings, kind: str, crew: Crew) -> None:
-        self._clock, self._diary, self._kind, self._crew = clock, diary, kind, crew
+    def __init__(self, clock: Clock, settings: Settings, kind: str, crew: Crew) -> None:
+        self._clock, self._kind, self._crew = clock, kind, crew
         self._queue: Queue = crew.queues[kind]
         self._rules, self._scaling = settings.bundles, settings.demand
         self.demand = Demand(self._scaling.horizon, self._scaling.standby)
@@ -29,7 +28,6 @@ class Gateway:
         self._pending: list[Job] = []
         self._work = 0.0  # seconds of work in the pending jobs
         self._unconfirmed = 0
-        self._is_polling = False
 
     def expect(self, program: str, seconds: float) -> None:
         """Before the run: what is known about a program whose jobs take so long on average."""
@@ -70,18 +68,13 @@ class Gateway:
 
     # ---- submits ----
 
-    def _has_bundle_reader(self) -> bool:
-        return self._clock.now < self._crew.serves_until + self._rules.read_for
-
-    def _may_bundles_wait(self) -> bool:
-        return not any(self._running()) and len(self._queue.ready) >= self._rules.singles
-
     def submit(self, job: Job) -> None:
         rules = self._rules
         job.submitted = self._clock.now
         self.demand.arrived(job)
-        if (job.seconds > rules.work or job.kind not in rules.kinds or self._queue.is_paused
-                or not (self._has_bundle_reader() or job.seconds <= rules.tiny and self._may_bundles_wait())):
+        has_worker = self._clock.now < self._crew.serves_until + rules.read_for
+        longest = rules.work if has_worker else rules.tiny
+        if job.seconds > longest or job.kind not in rules.kinds or self._queue.is_paused:
             self._crew.submit(job)
             return
         if self._work + job.seconds > rules.work:
@@ -96,20 +89,8 @@ class Gateway:
         self._pending, self._work = [], 0.0
         self._unconfirmed += 1
         self._clock.after(self._rules.confirm, self._confirmed)
-        if not self._is_polling:  # start the timer late: most traces have no bundle, and polling slows long ones
-            self._is_polling = True
-            self._clock.every(self._rules.look, self._clock.now, self._split_unread_bundles)
 
     def _confirmed(self) -> None:
         self._unconfirmed -= 1
         if self._pending and not self._unconfirmed:
             self._publish()
-
-    def _split_unread_bundles(self) -> None:
-        bundles = self._queue.bundles
-        if not bundles or self._queue.is_paused or self._has_bundle_reader():
-            return
-        while bundles and not self._may_bundles_wait():
-            self._diary.note("gateway", "no worker reads bundles: {} jobs get their own messages", len(bundles[0].jobs))
-            for job in bundles.popleft().jobs:
-                self._crew.submit(job)

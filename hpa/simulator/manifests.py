@@ -117,14 +117,6 @@ def _queue_of(metadata):
     return re.sub(r"^\^|\(.*|\\", "", name) if metadata.get("useRegex") == "true" else name
 
 
-def _counts_bundles(metadata):
-    try:
-        return metadata.get("useRegex") == "true" and bool(
-            re.search(metadata["queueName"], _queue_of(metadata) + ".bundles"))
-    except re.error as error:
-        raise ValueError(f"queueName: {error}") from error
-
-
 def scale_of(document):
     name, spec = document["metadata"]["name"], document["spec"]
     triggers = {kind: [trigger["metadata"] for trigger in spec["triggers"] if trigger["type"] == kind]
@@ -143,7 +135,6 @@ def scale_of(document):
         number = spec["advanced"]["scalingModifiers"]["target"]
     return Scale(_queue_of(metadata), up=_rules(behaviour.get("scaleUp"), DEFAULT_UP),
                  down=_rules(behaviour.get("scaleDown"), DEFAULT_DOWN), source=source,
-                 counts_bundles=_counts_bundles(metadata),
                  **_given(value=None if number is None else float(number), min=spec.get("minReplicaCount"),
                           max=spec.get("maxReplicaCount"), polling=spec.get("pollingInterval"),
                           cooldown=spec.get("cooldownPeriod"), protocol=metadata.get("protocol"),
@@ -176,10 +167,8 @@ def _bundles():
              if ".work_us =" in path.read_text(encoding="utf-8")}
     return Bundles(tuple(sorted(kinds)), work=_defined("api/queue/bundler.c", "WORK_US_MAX") / 1e6,
                    jobs=_defined("common/job/bundle.h", "BUNDLE_JOBS_MAX"),
-                   singles=_defined("api/queue/bundler.c", "SINGLES_MIN"),
                    tiny=_defined("api/queue/bundler.c", "TINY_US") / 1e6,
-                   read_for=_number("common/store/lua/lib/lib.lua", "BEAT_MS, LEADER_MS =") / 1000,
-                   look=_defined("api/repair/requeue.c", "POLL_MS") / 1000)
+                   read_for=_number("common/store/lua/lib/lib.lua", "BEAT_MS, LEADER_MS =") / 1000)
 
 
 def _environment(container, maps):

@@ -177,7 +177,7 @@ class Crew:
         began = pod.jobs.pop(job)
         pod.free += job.slots
         del self.running[job]
-        self.queues[job.kind].acknowledge(job)
+        self.queues[job.kind].acknowledge()
         for one in job.jobs:
             self._tally.done(one)
         if pod.is_deleted:

@@ -63,7 +63,6 @@ class Scale:
     hours: tuple = ()
     source: str = "queue"  # queue: its length. work: the gateways' number, or else the length. both: the larger
     failures: int = 3      # of the gateways' trigger in a row, before the length is used
-    counts_bundles: bool = True  # its name is a pattern that their queue matches, too
 
 
 @dataclass(eq=False, frozen=True)
@@ -157,10 +156,8 @@ class Bundles:
     kinds: tuple = ()       # that have any
     work: float = 0         # of one bundle, at most
     jobs: int = 1           # likewise
-    read_for: float = 0     # after a worker's last beat gateways take its bundles for read
-    look: float = 1         # between their looks for bundles that nobody reads
-    singles: int = 1        # messages that the queue of a kind without workers needs before bundles may wait
-    tiny: float = 0         # work of a job in such a bundle, at most
+    read_for: float = 0     # after a worker's last beat gateways still count on it
+    tiny: float = 0         # work of a bundled job without workers, at most
     confirm: float = 0.002  # from a publish to the broker's confirm: jobs that come meanwhile leave together
 
 

@@ -82,7 +82,7 @@ def test_jobs_are_found_by_state_before_and_after_they_are_indexed(fleet, versio
     for _ in range(2):
         for state in {state for state, _ in jobs}:
             assert listed(f"&state={state}") == [job for job in jobs if job[0] == state], WHAT_TO_DO
-        eventually(lambda: not store.exists("works") and not store.hexists("run_id", "relisting"))
+        eventually(lambda: not store.exists("works") and not store.hexists("run_id", "step"))
 
 
 def test_a_repeated_request_returns_the_stored_job(fleet, version, about):
@@ -168,10 +168,6 @@ def finish_everything(fleet, version, about):
 
 
 def test_every_job_ends_with_its_result(fleet, version, about):
-    """The gateways start first. No worker consumes bundles or lanes yet, so they move those jobs to the plain
-    queues."""
-    if version.is_since(2):
-        eventually(lambda: fleet.events("bundle-taken-apart"), 60)
     fleet.start_worker(MILLRACE_SLOTS=2)
     finish_everything(fleet, version, about)
 

@@ -40,9 +40,7 @@ def traffic(fleet):
 
 
 def submit_bundled(fleet, inputs):
-    """Poses as a worker that reads bundles, so that the gateway sends some, and they wait."""
-    store, jobs = fleet.servers.store(), {}
-    store.set("readers:hash", 1)
+    jobs = {}
     with fleet.servers.amqp() as connection:
         def has_bundles():
             jobs.update({fleet.submit_hash(data): data for data in inputs})

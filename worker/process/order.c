@@ -88,9 +88,6 @@ enum err order_check(const struct settings *settings, struct commands *const *li
     if (in.body_len > limits.inline_max)
         return fault_set(why, ERR_BODY, "the input has %zu bytes; this worker takes %zu", in.body_len,
                          limits.inline_max);
-    if (!output && params_have_output_mark(d->msg->params))
-        return fault_set(why, ERR_UNDECODABLE,
-                         "the job's output object was dropped from its message; upgrade all gateways, and submit it again");
     out->has_output = output && !is_member;
     if (count_inputs(out) > 0 || is_member)
         e = refuse_blobs(settings, why);
@@ -138,27 +135,15 @@ enum err order_read(const struct settings *settings, struct commands *const *lis
     return e || kind != &run_spec ? e : set_data_apart(d->msg, out, why);
 }
 
-/* Tiles have the mark too: the worker of the last one would otherwise complete the product without its object. */
-static void put_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
-{
-    struct buf plain = {0};
-    char      *params;
-
-    args_to_json(kind, &o->job.args, &plain);
-    params = o->has_output ? params_mark_output(buf_detach(&plain)) : buf_detach(&plain);
-    buf_text(out, params);
-    free(params);
-}
-
 void order_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
 {
-    put_params(o, kind, out);
+    args_to_json(kind, &o->job.args, out);
     buf_append(out, "", 1);
 }
 
 void order_member_params(const struct order *o, const struct kind_spec *kind, struct buf *out)
 {
-    put_params(o, kind, out);
+    args_to_json(kind, &o->job.args, out);
     out->len--; /* the brace; what fixes the cut stands before it */
     buf_printf(out, ",\"%s\":@MEMBER@}", kind_param(kind, kind->member_param)->name);
     buf_append(out, "", 1);

@@ -35,7 +35,7 @@ struct beat {
     bool            is_asked;
     int64_t         beat_ms;
     struct load     load;
-    struct buf      json, samples, slots, bundles, profile;
+    struct buf      json, samples, slots, profile;
 };
 
 /* ---- a beat -------------------------------------------------------------------- */
@@ -100,8 +100,7 @@ static void write_queue(const struct worker *w, int kind, struct buf *out)
             quiet_ms = 0;
             held += s->step == STEP_AWAIT;
         }
-    /* An older gateway does not know of lanes, and must not take what waits there for lost. */
-    if (held || lanes_in_use(w, kind))
+    if (held)
         quiet_ms = 0;
     buf_printf(out, "%s\"%s\":{\"consumers\":%d,\"quiet_ms\":%" PRId64 ",\"held\":%d}", kind ? "," : "",
                w->queue_names[kind], consumers, quiet_ms, held);
@@ -145,7 +144,6 @@ static void write_member(const char *name, json_t *value, struct buf *out)
     json_decref(value);
 }
 
-/* offers.lua knows older workers by the absence of `lacks`. */
 static void write_condition(const struct worker *w, struct buf *out)
 {
     json_t *lacks = json_array(), *of_offer = w->lacks ? json_loads(w->lacks, 0, NULL) : NULL;
@@ -217,17 +215,6 @@ static void write_slots(const struct worker *w, struct buf *out)
     buf_append(out, "]", 2);
 }
 
-/* Also while all slots are busy: they are read when one is free. */
-static void write_bundles(const struct worker *w, struct buf *out)
-{
-    out->len = 0;
-    for (const struct channel *c = w->channels; c < w->channels + w->channel_count; c++)
-        if (w->phase == PHASE_SERVING && channel_is_prefetch(c) && c->state != CHANNEL_AWAY &&
-            (c[-1].role == CHANNEL_SLOT || c->kind != c[-1].kind))
-            buf_printf(out, "%s=%d ", w->kind_names[c->kind], BUNDLE_LARGE_BYTES);
-    buf_append(out, "", 1);
-}
-
 int beat_fleet_slots(const struct worker *w, int64_t workers)
 {
     int each = w->settings->is_resident && w->slot_count < POD_SLOTS ? POD_SLOTS : w->slot_count;
@@ -271,11 +258,10 @@ void beat_send(struct worker *w, int64_t now_ms)
     write_self(w, &b->json);
     write_samples(w, &b->told, &b->samples);
     write_slots(w, &b->slots);
-    write_bundles(w, &b->bundles);
     write_profile(w, &b->profile);
     b->is_asked = true;
-    store_beat(w->store, w->id, b->json.data, b->samples.data, b->slots.data, b->bundles.data, b->profile.data,
-               worker_busy(w), on_told, w);
+    store_beat(w->store, w->id, b->json.data, b->samples.data, b->slots.data, b->profile.data, worker_busy(w), on_told,
+               w);
 }
 
 /* ---- life ------------------------------------------------------------------------ */
@@ -296,7 +282,6 @@ void beat_close(struct worker *w)
     buf_free(&w->beat->json);
     buf_free(&w->beat->samples);
     buf_free(&w->beat->slots);
-    buf_free(&w->beat->bundles);
     buf_free(&w->beat->profile);
     free(w->beat);
     w->beat = NULL;

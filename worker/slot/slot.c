@@ -161,7 +161,7 @@ static enum step after_limit(struct slot *s, int64_t epoch)
  * so such a job is never run here, but returned to a gateway. */
 static bool is_barred(const struct delivery *d)
 {
-    return pool_is_default(d->msg->pool) && !d->bad.err && msg_key_excludes_default(d->msg);
+    return pool_is_default(d->msg->pool) && !d->bad.err && d->msg->excludes_default && strcmp(d->msg->kind, POOL_KIND) == 0;
 }
 
 /* Every answer about the attempt but that of renew comes through here. */

@@ -33,7 +33,7 @@ def test_lock_of_a_stopped_leader_ends_in_time_after_a_step_back(store):
 
 
 def test_dead_worker_disappears_in_time_after_a_step_back(store):
-    keys = "worker:dead", "slots:dead", f"readers:{KIND}"
+    keys = "worker:dead", "slots:dead"
     make_pending(store)  # so that the store knows the kind
     store.r.zadd("workers", {"dead": store.now() + HOUR_MS})
     for key in keys:

@@ -282,23 +282,8 @@ def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
     assert bundle.accept(*known)[0] == "g" and states(store, job) == [None]
 
 
-LARGE = f"hash={1 << 20}"
-
-
-@pytest.mark.not_core
-@pytest.mark.parametrize("beats, takes_large", [
-    ([LARGE, LARGE], 1), ([f"hash={2 << 20}"], 1), (["hash"], 0), (["hash=65536"], 0), ([LARGE, "hash"], 0),
-    (["hash", LARGE, LARGE], 0), ([LARGE, "matrix"], 0)])
-def test_bundles_are_large_only_if_each_worker_has_stated_that_size(store, beats, takes_large):
-    store.r.delete("settling")
-    for number, bundles in enumerate(beats):
-        store.beat(f"w{number}", bundles=bundles)
-    _, codes, _, answer = store.call("readers", "hash", "matrix")
-    assert (codes[0], answer) == ("y", takes_large)
-
-
-@pytest.mark.not_core
-def test_bundles_stay_small_after_a_restart_until_all_workers_had_time_to_beat(store):
-    store.beat("w1", bundles=LARGE)
-    store.r.set("settling", 1)
-    assert store.call("readers", "hash")[3] == 0
+def test_gateways_learn_which_kinds_have_a_worker_and_which_are_paused(store):
+    for kind in "hash", "matrix":
+        store.call("lanes", "told", "w1", 1, kind, 0, 0, -1)
+    store.r.hset("paused", "matrix", 1)
+    assert store.call("readers", "hash", "matrix", "image")[1] == "ypn"

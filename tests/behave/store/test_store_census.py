@@ -23,7 +23,7 @@ def set_last_beat(store, name, ms):
 
 def beat(store, name, slots, busy, **more):
     own = profile(slots, **more)
-    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", "", json.dumps(own), busy)
+    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", json.dumps(own), busy)
     store.r.persist(f"worker:{name}")
     set_last_beat(store, name, NEVER)
 

@@ -155,15 +155,6 @@ def test_result_that_left_the_set_for_pulls_without_a_pull__stays(store):
     assert store.call("get", job.id, 0, 1)[2] == RESULT
 
 
-def test_entry_of_a_pulled_job_that_an_older_gateway_saw_expire__goes(store):
-    expired, kept = done(store), done(store)
-    store.pull()
-    pass_time(store, DAY)
-    store.r.delete(f"job:{expired.id}")
-    tidy(store)
-    assert store.r.zrange("work:pulled", 0, -1) == [kept.id.encode()]
-
-
 def test_replayed_pull__lets_its_results_go_too(store):
     job = done(store)
     before = store.snapshot()

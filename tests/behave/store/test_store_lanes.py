@@ -33,6 +33,7 @@ class Lanes:
 
 @pytest.fixture
 def lanes(store):
+    store.r.zadd("work:gateways", {"g1": 10 ** 15})
     return Lanes(store)
 
 
@@ -46,31 +47,19 @@ def expire(store, *numbers):
     store.r.hset(f"lanes:{KIND}", mapping={f"until:{lane}": 1 for lane in numbers})
 
 
-def test_all_senders_get_lane_0_without_a_worker_that_serves_lanes(lanes, store):
+def test_senders_get_their_own_lanes_without_a_worker(lanes, store):
+    assert lanes.pick("ann") == 0
     fill(store)
-    assert [lanes.pick(sender) for sender in ("ann", "bob")] == [0, 0]
-    assert lanes.poll() == "0 0 0"
+    expire(store, 0)
+    assert [lanes.pick("bob"), lanes.pick("ann", priority="low"), lanes.pick("ann")] == [1, 2, 0]
+    assert lanes.poll() == "2 0 0"
 
 
-@pytest.mark.parametrize(("sender", "priority", "lane"),
-                         [("ann", "normal", 0), ("ann", "low", 1), ("bob", "normal", 1)])
-def test_a_sender_keeps_lane_0_only_if_it_holds_no_other_jobs(lanes, store, sender, priority, lane):
-    lanes.pick("ann")
-    fill(store)
-    assert lanes.pick(sender, priority=priority) == 0
-    lanes.report()
-    assert lanes.pick("ann") == lane
-
-
-@pytest.mark.parametrize(("waiting", "lane"), [(0b01, 0), (0b11, 2)])
-def test_lane_0_loses_its_sender_when_other_lanes_are_moved_into_it(lanes, store, waiting, lane):
-    lanes.report()
-    fill(store)
-    assert [lanes.pick("ann"), lanes.pick("bob")] == [0, 1]
-    store.r.delete(f"lane-readers:{KIND}")
-    lanes.poll(waiting=waiting)
-    lanes.report()
-    assert lanes.pick("ann") == lane
+def test_workers_poll_all_lanes_while_no_gateway_reports_which_have_messages(lanes, store):
+    lanes.poll(durable=2)
+    assert set(lanes.report()) == set()
+    store.r.delete("work:gateways")
+    assert set(lanes.report()) == {1, 2}
 
 
 def test_senders_share_lane_0_while_fewer_jobs_wait_than_there_are_slots(lanes, store):
@@ -264,7 +253,7 @@ def test_workers_learn_of_claims_and_ends_without_a_new_count(lanes, store, end)
 
 
 def test_a_claim_trusts_no_sum(lanes, store):
-    """An older worker does not update the sums, nor does a lease that lapses."""
+    """A lease that lapses does not update the sums."""
     ann = Limited(lanes, 1)
     first, second = ann.job(), ann.job()
     store.leased(first, "w1-0")

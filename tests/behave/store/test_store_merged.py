@@ -80,7 +80,7 @@ def test_each_script_of_a_report_gives_its_own_answer_or_error(store):
     renewed, added, beat, told = merged(store, "report", [
         ("renew_all", 60_000, f"job:{lease.job.id}", lease.fence, 7, ""),
         ("accounts", "add", "id", "2027-01-03", '{"ann":[1]}'),
-        ("beat", "w1", "{}", "", "[]", "", '{"slots":1}', 0),
+        ("beat", "w1", "{}", "", "[]", '{"slots":1}', 0),
         ("lanes", "told", "w1", 1, KIND, 0, 5, 1)])
     assert renewed == ["ok", "a"] and store.record(lease.job)["cpu"] == "7"
     assert isinstance(added, redis.ResponseError) and "WRONGTYPE" in str(added)

@@ -119,20 +119,6 @@ def test_job_that_replaces_another_in_a_cancelled_group__runs_even_if_it_is_clai
     assert counts(store, group) == {"accepted": 1, "in-progress": 1}
 
 
-def test_job_that_replaces_another__takes_its_place_even_if_an_older_worker_has_counted_it_first(store):
-    group = store.make_set()
-    old, new = submit(store, group, "failed"), Job(store, group=group)
-    options = json.dumps({"replaces": old.id})
-    assert store.call("create", new.id, "run", new.created, 0, 3, "", "", "", "", group, "", "", options) == "ok"
-    store.r.hdel(f"job:{new.id}", "replaces")  # the claim of version 0.2.0 does not read this field
-    assert store.claim(new)[0] == "run"
-    store.r.hset(f"job:{new.id}", "replaces", old.id)
-    assert "replaced-by" not in store.record(old)
-    assert store.accept(new) == "ok"
-    assert store.record(old)["replaced-by"] == new.id
-    assert counts(store, group) == {"accepted": 1, "in-progress": 1}
-
-
 # ---- jobs in place
 
 

@@ -60,10 +60,10 @@ def test_boot_refuses_a_user_who_could_not_end_what_he_begins(store, rules, lack
     assert Store(user).epoch == store.epoch
 
 
-def test_a_user_with_only_the_keys_of_release_0_2_0_still_has_enough(store):
+def test_a_user_with_a_list_of_keys_needs_no_new_one(store):
     keys = """act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events fetched group:
         groups hist history: idem: in: ix: job: jobs jobs:round joins kept kept:bytes lane-readers: lanes: leader
-        listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: said schedule: schedules
+        listeners looks ob: open: out: outbox outbox:bytes pace paused run_id running: said schedule: schedules
         said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling slot-limits slots: spent
         listed: unlisted work: account: quota: worker: workers works"""
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in keys.split()]

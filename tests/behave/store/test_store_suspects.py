@@ -119,12 +119,11 @@ def test_a_republished_job_becomes_the_newest_and_waits_twice_as_long_each_time(
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("way", ["unfit", "unfit at an older worker", "through a gateway"])
+@pytest.mark.parametrize("way", ["unfit", "through a gateway"])
 def test_a_job_that_is_being_passed_on_gets_no_second_message(store, way):
-    job, passes = make_spared(store), iter(range(1, 100))
+    job = make_spared(store)
     question = {"offer": {"kinds": {}, "entries": {}}, "learned": {"is_certain": True}, "slots": 1, "unfit_ms": DAY}
     each = {"unfit": lambda: store.call("unfit", job.id, "{}", "w1", "host", json.dumps(question)),
-            "unfit at an older worker": lambda: store.r.hset(f"job:{job.id}", "unfit", f'{{"passes":{next(passes)}}}'),
             "through a gateway": lambda: store.call("due", job.id, job.epoch, job.born())}[way]
     assert not watch(store, TEN_MINUTES, each)
     assert set(watch(store, 6)) == ids(job), "once the passes have stopped"

@@ -124,7 +124,6 @@ def test_it_reads_what_is_shipped_and_has_nothing_of_its_own():
         behavior = one["spec"]["advanced"]["horizontalPodAutoscalerConfig"]["behavior"]
         assert scale.up.window == behavior["scaleUp"]["stabilizationWindowSeconds"]
         assert scale.down.window == behavior["scaleDown"]["stabilizationWindowSeconds"]
-        assert scale.counts_bundles
         workload = setup.workloads[kind]
         assert workload.grace == pod.spec["terminationGracePeriodSeconds"]
         assert workload.slots == int(pod.env(rendered("eks"))["MILLRACE_SLOTS"]) and workload.cores == 1.0
@@ -179,9 +178,8 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
     ("api/queue/bundler.c", "#define WORK_US_MAX 5000", "#define WORK_US_MAX 7000", "bundles.work = 0.007"),
     ("api/repair/requeue.c", "#define POLL_MS 1000", "#define POLL_MS 2000", "bundles.look = 2.0"),
     ("common/job/bundle.h", "JOBS_MAX 256", "JOBS_MAX 99", "bundles.jobs = 99"),
-    ("common/store/lua/fleet/beat.lua", "size, 'PX', '5000'", "size, 'PX', '6000'", "bundles.read_for = 6.0"),
+    ("common/store/lua/lib/lib.lua", "LEADER_MS = 5000", "LEADER_MS = 6000", "bundles.read_for = 6.0"),
     ("kinds/hash/spec.c", ".work_us = work_us,", "", "bundles.kinds = ('matrix',)"),
-    ("hpa/scaledobjects.yaml", r"(\..*)?$", "$", "scale.counts_bundles = False"),
     (FLAGS, "unneeded-time=1m", "unneeded-time=3m", "autoscaler.unneeded = 180.0"),
     (FLAGS, "delay-after-add=1m", "delay-after-add=90s", "autoscaler.delay_after_add = 90.0"),
     (FLAGS, "scan-interval=10s", "scan-interval=11s", "autoscaler.scan = 11.0"),
@@ -221,7 +219,7 @@ def test_what_a_manifest_leaves_open_is_what_keda_and_kubernetes_make_of_it():
     scale = manifests.scale_of(scaled_object())
     assert (scale.value, scale.min, scale.max, scale.polling, scale.cooldown) == (20, 0, 100, 30, 300)
     assert scale.up.window == 0 and {policy.type for policy in scale.up.policies} == {"Pods", "Percent"}
-    assert scale.down.window == 300 and scale.up.tolerance == 0.1 and not scale.counts_bundles
+    assert scale.down.window == 300 and scale.up.tolerance == 0.1
 
 
 def with_field(path, value):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bundles in hpa/simulator: which jobs share a message, and how current and older ScaledObjects count them."""
+"""Bundles in hpa/simulator: which jobs share a message, and how a ScaledObject counts them."""
 import dataclasses
 
 import pytest
@@ -8,7 +8,7 @@ from paper import KIND, Run, settings
 
 from simulator.settings import Bundles
 
-BUNDLES = Bundles((KIND,), work=0.005, jobs=256, read_for=5.0, look=1.0, singles=100, tiny=0.0001, confirm=0.002)
+BUNDLES = Bundles((KIND,), work=0.005, jobs=256, read_for=5.0, tiny=0.0001, confirm=0.002)
 TINY = 2 ** -18  # seconds; 4 us
 WARM = 30.0      # the first pod runs by then
 
@@ -52,38 +52,24 @@ def test_jobs_of_a_paused_kind_are_not_bundled():
     assert run.running and len(run.queue.ready) == 10 and not run.queue.bundles
 
 
-@pytest.mark.parametrize("counts_bundles, bundles", [(True, 4), (False, 0)])
-def test_a_bundle_counts_as_one_message_but_an_older_scaler_misses_it(counts_bundles, bundles):
-    run = during_a_long_job([TINY] * 600, counts_bundles=counts_bundles)
-    assert run.queue.as_reported() == run.queue.counted() == (bundles, 1)
+def test_a_bundle_counts_as_one_message():
+    run = during_a_long_job([TINY] * 600)
+    assert run.queue.as_reported() == run.queue.counted() == (4, 1)
     assert run.queue.backlog() == 600
 
 
-def test_a_stream_of_small_jobs_keeps_its_worker_except_with_an_older_scaler():
+def test_a_stream_of_small_jobs_keeps_its_worker():
     flow = [(number * 0.005, 0.005) for number in range(20_000)]
-    for counts_bundles in (True, False):
-        run = fleet(flow, counts_bundles=counts_bundles)
-        run.until(lambda: run.cluster.tally.completed == len(flow))
-        assert ("no job for more than" in run.story()) != counts_bundles, run.story()
+    run = fleet(flow)
+    run.until(lambda: run.cluster.tally.completed == len(flow))
+    assert "no job for more than" not in run.story()
 
 
-@pytest.mark.parametrize("counts_bundles", [True, False])
-def test_without_workers_the_first_jobs_are_not_bundled_and_any_scaler_starts_one(counts_bundles):
-    run = fleet([(0, TINY)] * 150 + [(0.5, 0.001)], counts_bundles=counts_bundles)
+def test_without_workers_only_tiny_jobs_are_bundled():
+    run = fleet([(0, TINY)] * 150 + [(0.5, 0.001)])
     run.to(1)
-    assert len(run.queue.ready) == 101 and [len(bundle.jobs) for bundle in run.queue.bundles] == [1, 49]
+    assert len(run.queue.ready) == 1 and [len(bundle.jobs) for bundle in run.queue.bundles] == [1, 149]
     run.until(lambda: run.cluster.tally.completed == 151)
-
-
-def test_bundles_left_by_the_last_worker_are_unbundled_so_an_older_scaler_sees_them():
-    run = fleet([(0, 1)], counts_bundles=False)
-    run.until(lambda: run.cluster.tally.completed == 1)
-    gone = run.until(lambda: run.deployment.replicas == 0)
-    run.submit([(gone + 1, TINY)] * 10)
-    run.to(gone + 4.9)
-    assert len(run.queue.bundles) == 2 and not run.queue.ready
-    assert run.until(lambda: len(run.queue.ready) == 10) <= gone + 6 and not run.queue.bundles
-    run.until(lambda: run.cluster.tally.completed == 11)
 
 
 def test_bundles_and_single_jobs_take_turns():

@@ -46,13 +46,18 @@ def bundles_of(fleet, jobs):
     return [lines[job].get("bundle") for job in jobs]
 
 
-def await_large_bundles(fleet, are_sent=True):
-    eventually(lambda: bool(*bundles_of(fleet, submit_together(fleet, 20 * KIB))) == are_sent, 30, every=0.2)
+def await_large_bundles(fleet):
+    eventually(lambda: bool(*bundles_of(fleet, submit_together(fleet, 20 * KIB))), 30, every=0.2)
+
+
+def pose_as_worker(servers):
+    """Without a worker, gateways bundle only tiny jobs."""
+    servers.store().zadd("lane-readers:hash", {"busy": 10 ** 15})
 
 
 def queue_large_bundles(fleet):
-    """Leaves jobs in bundles that nobody consumes. The key says that a busy worker does."""
-    fleet.servers.store().set("readers:hash", "large")
+    """Leaves jobs in bundles that nobody consumes."""
+    pose_as_worker(fleet.servers)
     fleet.start_gateway()
     jobs = {}
 

@@ -60,7 +60,7 @@ class Records:
 
     def worker(self, **beat):
         profile = json.dumps({"kinds": [KIND], "slots": 4, **beat})
-        self.run("beat", "w", profile, "", "[]", "", profile, 0)
+        self.run("beat", "w", profile, "", "[]", profile, 0)
         self.r.persist("worker:w")
         for key in "workers", "work:census:seen":
             self.r.zadd(key, {"w": 2**50})

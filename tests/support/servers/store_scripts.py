@@ -233,9 +233,9 @@ class Store:
         assert word == "ok"
         return dict(zip(rest[::2], rest[1::2]))
 
-    def beat(self, name, slots=1, busy=0, samples="", bundles="", **more):
+    def beat(self, name, slots=1, busy=0, samples="", **more):
         return self.call("beat", name, json.dumps({"id": name, "slots": slots, "busy": busy, **more}), samples, "[]",
-                         bundles, json.dumps({"slots": slots}), busy)
+                         json.dumps({"slots": slots}), busy)
 
     def stats(self):
         return json.loads(self.call("stats")[1])

@@ -11,7 +11,8 @@
 -- scripts is refused here, with the ACL rules to add.
 local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines done: environments epoch events ' ..
     'fetched group: groups hist history: idem: in: ix: job: jobs jobs:round joins kept kept:bytes lane-readers: ' ..
-    'lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused readers: run_id running: ' ..
+    'lanes: leader listed: listeners looks ob: open: out: outbox outbox:bytes pace paused run_id running: ' ..
+    'schedule:changes schedule:needs ' ..
     'said schedule: schedules said-kept: said: said:bytes sealed: set-coming: set-ends: set-live: set: settling ' ..
     'slot-limits slots: spent unlisted work: account: account:added: quota: quota:kept: quota:owners work:audit ' ..
     'quota:bytes: quota:waiting: work:cancel: work:found work:list work:takeover worker: workers works ' ..
@@ -22,12 +23,11 @@ local KEYS_USED = 'act: after: batch: begun: blob: callbacks count deadlines don
     'work:unfetched work:unfetched:due work:surplus work:surplus:bytes work:surplus:in: blob:rerun- ' ..
     'group:idem: blob:result- work:needed work:needed: work:uploads listed:raised history:hist: work:backlog: ' ..
     'listed:handed-back work:length: work:ended: work:gaps work:drain: work:gateways work:pools ' ..
-    'work:pools:cursors work:declared: work:environments: work:audit:pools work:found:pools work:returned ' ..
+    'work:declared: work:environments: work:returned ' ..
     'work:offers work:offer: work:offered-since work:unfit: work:seek: work:census: work:lacks: ' ..
-    'work:small-bundles ' ..
     'work:stale: work:slots: work:census:entries work:census:seen work:census:vanished work:size: work:unserved:'
 local COMMANDS = 'COPY DECRBY DEL EXISTS GET HDEL HEXISTS HGET HGETALL HINCRBY HINCRBYFLOAT HKEYS HLEN HMGET HSET ' ..
-    'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
+    'HSETNX HSTRLEN INCRBY MSET PERSIST PEXPIRE PEXPIREAT PTTL SADD SCAN SCARD SET SMEMBERS SREM STRLEN TIME XADD ' ..
     'XLEN XRANGE XREVRANGE ZADD ZCARD ZCOUNT ZMSCORE ZRANGE ZRANGEBYSCORE ZRANK ZREM ZREMRANGEBYRANK ' ..
     'ZREMRANGEBYSCORE ZREVRANGE ZREVRANK ZSCAN ZSCORE'
 -- Time for every client to reconnect and replay: up to 4 s to notice a dead connection, and 2 s to retry (store.c).

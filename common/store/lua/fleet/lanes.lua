@@ -16,9 +16,8 @@
 -- their slot time since its last report. waiting: messages seen there, -1 if it did not check, -2 if it saw none, but
 -- not lately. Returns a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE:
 -- the share's first lane. COST: what one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
--- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if a worker serves
--- more than lane 0. waiting: bit mask of the lanes with messages; a late or delayed message may reach an unused lane,
--- which workers do not poll.
+-- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if it has a worker.
+-- waiting: bit mask of the lanes with messages; workers do not poll an unused lane.
 -- lanes(epoch, 'takeover', kind): a worker moves the message of a long job. Returns the lane to which the broker shall
 -- dead-letter it if that worker is lost.
 -- lanes(epoch, 'limits', json): sets the slot limits of all senders, by name.
@@ -26,7 +25,6 @@
 --   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
 --   work:declared:KIND  exists while a gateway declares this pool, 5 s
 --   lanes:KIND   top      the highest lane ever used; stands: the highest that the broker surely has on disk
---                moved    when a worker last called `takeover`
 --                slots    of all workers that serve lanes; counted: when
 --                owner:L  the lane's sender; priority:L, weight:L, admin:L: as picked; until:L: when it becomes free
 --                spent:L  slot ms of the lane's share, scaled by weight; inner:L: of the lane, scaled by priority.
@@ -36,7 +34,6 @@ local HELD_MS = 3000 -- a lane stays its sender's for so long after a submit, or
 local YOUNG_MS = 5000 -- and so much longer while gateways wait for the queue to be durable
 local LARGE_SLOTS, COUNT_MS = 128, 100 -- in such a fleet, reports within this time share counts of workers and jobs
 local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key file that is no longer used
-local REPLACE_MS = 180000 -- after a move, lanes keep their messages for so long without a worker: a new one may be starting
 local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
 -- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
 local PRIORITIES = {high = {cost = 0.1, start = -500}, normal = {cost = 1, start = 0}, low = {cost = 10, start = 5000}}
@@ -235,11 +232,11 @@ local function note(lanes, seen, lines)
     end
 end
 
--- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them. So do workers that
--- would miss a takeover because no gateway runs.
+-- No gateway reports which lanes of a removed pool have messages, so its workers poll all of them. So do all workers
+-- while no gateway runs.
 local function use_all_if_unreported(lanes)
     if is_pool(lanes) and call('EXISTS', 'work:declared:' .. lanes.kind) == 0 or
-        lanes.moved and call('ZCOUNT', 'work:gateways', string.format('%d', now - BEAT_MS), '+inf') == 0 then
+        call('ZCOUNT', 'work:gateways', string.format('%d', now - BEAT_MS), '+inf') == 0 then
         for lane = 1, lanes.highest do
             use(lanes, lane)
         end
@@ -284,13 +281,6 @@ local function take(lanes, lane, request)
     return lane
 end
 
--- Takes lane 0 from its sender while other senders' jobs pile up there; otherwise its next jobs would wait for them.
-local function disown_first(lanes)
-    write(lanes, 'owner:0', '')
-    write(lanes, 'weight:0', '1')
-    return 0
-end
-
 local function is_quiet(lanes, request)
     local pending, slots = count_pending(lanes.kind) + request.coming, number(lanes, 'slots')
     if pending < slots or not request.is_small then
@@ -323,17 +313,15 @@ local function choose_shared(lanes, request)
             return lane
         end
     end
-    return disown_first(lanes)
+    write(lanes, 'owner:0', '') -- or the next jobs of its sender would wait behind those that pile up there
+    write(lanes, 'weight:0', '1')
+    return 0
 end
 
 -- Lane 0 is the fallback for all jobs, so it is never given to a low priority or a sender with a slot limit.
 local function pick(lanes, request)
     local is_plain = request.priority == 'normal' and not request.is_limited
     if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
-        if not is_pool(lanes) then -- the next worker may be too old for lanes, unlike any that knows pools
-            local is_alone = is_plain and (is_own(lanes, 0, request) or count_pending(lanes.kind) == 0)
-            return is_alone and take(lanes, 0, request) or disown_first(lanes)
-        end
         lanes.slots = 0 -- the stored number is that of workers that have left
         if lanes.highest == 0 and count_pending(lanes.kind) > 1 then -- nobody reports this backlog
             use(lanes, 0)
@@ -369,7 +357,6 @@ end
 if what == 'takeover' then
     local lanes = read(ARGV[3])
     write(lanes, 'top', math.max(lanes.highest, 2))
-    write(lanes, 'moved', now)
     save(lanes)
     return {'ok', tostring(lanes.top)}
 end
@@ -402,12 +389,8 @@ for i = 3, #ARGV, 3 do
             use(lanes, lane)
         end
     end
-    local is_awaited = not is_pool(lanes) and now - number(lanes, 'moved') < REPLACE_MS
-    local readers = is_awaited and 1 or call('EXISTS', 'lane-readers:' .. ARGV[i])
-    if readers == 0 and not is_pool(lanes) and tonumber(ARGV[i + 2]) > 1 then -- gateways move these messages to lane 0
-        disown_first(lanes)
-    end
     save(lanes)
-    answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' .. readers
+    answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' ..
+        call('EXISTS', 'lane-readers:' .. lanes.kind)
 end
 return {'ok', table.concat(answer, ' ')}

@@ -5,10 +5,9 @@ offers.withdraw(ARGV[2])
 census.remove(ARGV[2])
 call('ZREM', 'workers', ARGV[2])
 call('DEL', 'worker:' .. ARGV[2], 'slots:' .. ARGV[2], 'work:drain:' .. ARGV[2])
-if call('ZCARD', 'workers') == 0 then -- otherwise gateways would send bundles for some more seconds
+if call('ZCARD', 'workers') == 0 then -- otherwise lanes would count on its slots for some more seconds
     for _, queue in ipairs(work_queues.all()) do
-        call('DEL', 'readers:' .. queue, 'lane-readers:' .. queue)
+        call('DEL', 'lane-readers:' .. queue)
     end
-    publish('millrace:outbox', '') -- makes the gateways check again
 end
 return 'ok'

@@ -40,14 +40,8 @@ local function accept(id, msg_epoch, born)
         end
     elseif r[1] == 'unconfirmed' then
         accept_unconfirmed(key, id, unpack(r, 2))
-    elseif r[5] then
-        local more = call('HMGET', key, 'partial', 'replaces')
-        if born and more[1] then
-            tiles.fill_in(id, born)
-        end
-        if more[2] then -- the claim of an older worker has counted the job, but knows no `replaces`
-            groups.mark_replaced(more[2], id)
-        end
+    elseif r[5] and born and call('HEXISTS', key, 'partial') == 1 then
+        tiles.fill_in(id, born)
     end
     return 'ok'
 end

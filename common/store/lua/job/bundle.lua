@@ -68,11 +68,7 @@ local function accept(key, id, created, max, born)
         transition.accept(id, kind, r[2], r[3], r[4])
     elseif r[1] == 'unconfirmed' then
         batch.accept(key, id, r[2], r[3], r[5])
-    elseif r[1] then
-        if sender then -- an older worker may have finished the job first, without recording the sender
-            call('HSETNX', key, 'sender', sender)
-        end
-    elseif is_unused(key, id, created) then
+    elseif not r[1] and is_unused(key, id, created) then
         if not is_lost then
             return born == '' and is_young and accept_new(key, id, created, max) or 'g'
         end

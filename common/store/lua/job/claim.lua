@@ -33,9 +33,6 @@ local r = call('HMGET', key, 'state', 'kind', 'fence', 'attempt', 'errors', 'dea
 local state, kind, old, attempt, errors, deadline = r[1], r[2], tonumber(r[3]) or 0, r[4], r[5], r[6]
 local ties, sender, placed, may_grow = r[8], r[9], r[11], r[12]
 if is_end(state) then
-    if placed then
-        work_queues.reindex(id)
-    end
     return 'terminal'
 end
 local now, us = clock()
@@ -74,9 +71,6 @@ if placed or may_grow or message_may_differ then
     placed = b.placed
 end
 local guarded = kind == 'run' and string.find(ARGV[9], '"guard":', 1, true) and cjson.decode(ARGV[9])
-if guarded and call('HGET', key, 'cores') == '1024' then -- an older worker has restored the record from a masked message
-    call('HSET', key, 'cores', guarded.options and guarded.options.cores or 1)
-end
 if ARGV[8] == '2' then
     return {'later', CANNOT_RUN_MS, kind == 'run' and (may_grow or call('EXISTS', 'work:pools') == 1) and 4 or nil}
 elseif r[10] and ARGV[8] == '3' and state ~= 'in-progress' then

@@ -8,9 +8,6 @@
 local id = ARGV[2]
 local r = call('HMGET', 'job:' .. id, 'state', 'waits', 'placed')
 local state, waits, placed = r[1], r[2], r[3]
-if placed then
-    work_queues.reindex(id)
-end
 if is_end(state) then
     return 'terminal'
 elseif not state then

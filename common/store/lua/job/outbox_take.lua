@@ -9,9 +9,6 @@ for _, id in ipairs(call('ZRANGEBYSCORE', 'outbox', '-inf', now, 'LIMIT', 0, ARG
     local packed = call('GET', 'ob:' .. id)
     if not packed or not state or is_end(state) then
         outbox_entries.drop(id)
-        if placed then
-            work_queues.reindex(id)
-        end
     else
         call('ZADD', 'outbox', now + 10000, id)
         answer[#answer + 1] = id

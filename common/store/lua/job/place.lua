@@ -10,7 +10,6 @@
 local id, now = ARGV[2], (clock())
 local state, lease = unpack(call('HMGET', 'job:' .. id, 'state', 'lease'))
 if not state or is_end(state) then
-    work_queues.reindex(id)
     return state and 'terminal' or 'gone'
 end
 local agrees, placed, pool, memory, memory_max = reconcile(id, cjson.decode(ARGV[3]))

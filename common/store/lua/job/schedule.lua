@@ -8,7 +8,7 @@
 --   make, id, text, sender, due, idem, needs   text: the client's JSON. due: time of the next job. needs: names for
 --                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached.
 --                             It replaces the sender's schedule of that name, under its id; stale: there are several
---   adopt, id, needs          adds `needs` to a schedule made by release 0.2.0
+--   adopt, id, needs          adds `needs` to a schedule that release 0.2.0 has stored
 --   get, id;  pause, id;  resume, id, due;  forget, id
 --   advance, id, was, due     moves the next due time from `was` to `due`, unless it has changed or `due` is past
 --   list                      all schedules, the next due first
@@ -29,8 +29,6 @@
 --                     recent (its last jobs as ID:STATE, newest first, space-separated)
 --   schedule:watched  zset of ids by when `recent` is updated next, so that it has an end before the record expires
 --   job:ID            also schedule, schedule-name
---   schedule:needs    hash id -> the needs registered for it. A 0.2.0 gateway deletes and restores schedules without
---                     updating them, so `changes` compares the two
 --   schedule:changes  zset of ids by the position of their last change; a deleted schedule stays for a day
 local HELD_MS = 20000 -- well below the minute after which a due time counts as missed (api/schedules/schedule.c)
 local RESTORED_MS = 7000 -- time for every gateway to reconnect, as in boot.lua
@@ -43,7 +41,7 @@ local FINAL = {completed = true, cancelled = true, expired = true} -- a failed j
 local POOL = {count = 1000, bytes = 8 * 2 ^ 20}
 local RESERVE = {count = 100, bytes = 2 ^ 20}
 local CEILING = {count = 4000, bytes = 32 * 2 ^ 20}
-local CHANGES, NEEDS, DELETED_US = 'schedule:changes', 'schedule:needs', 86400e6
+local CHANGES, DELETED_US = 'schedule:changes', 86400e6
 local verb, id = ARGV[2], ARGV[3]
 local now, us = clock()
 local answer = {'ok'}
@@ -115,17 +113,9 @@ local function note_change(each)
     return place_us
 end
 
--- Registers what the schedule needs, or releases it if the schedule is gone.
-local function update_needs(each)
-    local holder = 'schedule:' .. each
-    local wanted, registered = call('HGET', holder, 'needs'), call('HGET', NEEDS, each)
-    if wanted and not registered then
-        needs.set(holder, wanted, '+inf')
-        call('HSET', NEEDS, each, wanted)
-    elseif registered and call('EXISTS', holder) == 0 then
-        needs.set(holder, registered, nil)
-        call('HDEL', NEEDS, each)
-    end
+-- Registers what the schedule needs until this time, or releases it with nil.
+local function set_needs(till)
+    needs.set('schedule:' .. id, call('HGET', 'schedule:' .. id, 'needs') or '', till)
 end
 
 local function delete()
@@ -134,25 +124,16 @@ local function delete()
             call('ZREM', CHANGES, each)
         end
     end
+    set_needs(nil)
     call('DEL', 'schedule:' .. id)
     call('ZREM', 'schedules', id)
     call('ZREM', WATCHED, id)
-    update_needs(id)
     note_change(id)
 end
 
 local function add_changes(since)
-    for _, each in ipairs(since == '0' and call('ZRANGE', 'schedules', 0, -1) or {}) do
-        if not call('ZSCORE', CHANGES, each) then -- an older gateway made it
-            note_change(each)
-        end
-    end
-    for _, each in ipairs(since == '0' and call('HKEYS', NEEDS) or {}) do
-        update_needs(each)
-    end
     answer[2], answer[3] = last_change(), ''
     for _, each in ipairs(call('ZRANGEBYSCORE', CHANGES, '(' .. since, '+inf')) do
-        update_needs(each)
         add(each)
     end
 end
@@ -169,13 +150,14 @@ local function restore(text)
     if there[1] and tonumber(there[2] or 0) >= tonumber(fields.changed or 0) then
         return
     end
+    set_needs(nil)
     call('DEL', key)
     for name, value in pairs(fields) do
         call('HSET', key, name, value)
     end
     -- Not due at once: another gateway may know that it was paused or deleted.
     call('ZADD', 'schedules', fields.paused and 'inf' or math.max(tonumber(fields.due), now + RESTORED_MS), id)
-    update_needs(id)
+    set_needs('+inf')
     note_change(id)
 end
 
@@ -204,10 +186,9 @@ end
 local function replace_schedule(text, due, idem, wanted)
     local key = 'schedule:' .. id
     local old, new = document_of(call('HGET', key, 'text')), document_of(text)
-    needs.set(key, call('HGET', NEEDS, id) or '', nil)
-    call('HDEL', NEEDS, id)
+    set_needs(nil)
     call('HSET', key, 'text', text, 'idem', idem, 'needs', wanted)
-    update_needs(id)
+    set_needs('+inf')
     if (old.cron ~= new.cron or old.zone ~= new.zone) and call('HEXISTS', key, 'paused') == 0 then
         set_due(due)
     end
@@ -312,14 +293,14 @@ if verb == 'make' then
         set_due(ARGV[6])
         if ARGV[8] then
             call('HSET', key, 'needs', ARGV[8])
-            update_needs(id)
+            set_needs('+inf')
         end
     end
 elseif call('EXISTS', key) == 0 then
     return 'gone'
 elseif verb == 'adopt' then -- `changed` stays: this must not make a stale copy the latest
     call('HSETNX', key, 'needs', ARGV[4])
-    update_needs(id)
+    set_needs('+inf')
     note_change(id)
     return 'ok'
 elseif verb == 'begin' then

@@ -10,8 +10,7 @@
 -- and is to join the tiles in the output object. Otherwise: retrying, the ms until the next visit, and `other` if the layout
 -- differs, in which case the republished message must not carry the caller's tile sizes.
 --
--- A tile that is not running is republished if its message may be gone; a duplicate does no harm. lost.lua is
--- usually first, but that of release 0.4.0 waits until the parent's message has left the delay queue.
+-- A tile that is not running is republished if its message may be gone; a duplicate does no harm.
 local LOST_MS = 600000
 local id, retention, kept_max, total = ARGV[2], ARGV[6], ARGV[7], tonumber(ARGV[8])
 local key, group = 'job:' .. id, 'group:' .. id

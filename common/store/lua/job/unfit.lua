@@ -271,7 +271,6 @@ end
 
 local function pass(ms, advice, sentence)
     learned.passes = (learned.passes or 0) + 1
-    learned.noted = learned.passes -- for lost.lua
     enqueued.note(id, now + ms)
     call('HSET', key, 'unfit', cjson.encode(learned), 'blocked', advice == DELAY and sentence or '')
     if q.offer and sentence ~= '' then

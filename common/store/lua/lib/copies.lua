@@ -2,7 +2,7 @@
 -- copies.lua - spare copies of the messages of live jobs, from which lost.lua publishes them again.
 --
 -- They are not in the records, so that reads and notices carry no input, and records keep their compact encoding.
--- Release 0.4.0 knows none of these keys: tidy_copies.lua removes the copies of the jobs that it has ended.
+-- Some are saved before the publish, and their unconfirmed records may expire: tidy_copies.lua removes those.
 --
 --   work:spares        hash ID -> the packed message, or the name of a blob that holds it
 --   work:spares:sizes  zset of ids by the bytes of their copies, which are negative for a blob

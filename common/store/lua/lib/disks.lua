@@ -53,7 +53,7 @@ function t.likely_lack(name, worker, job)
     elseif not met.room or has_more(tmp, met.room.tmp) or has_more(blobs, met.room.blobs) then
         return nil
     end
-    -- Free bytes say nothing about inodes, quotas and I/O errors, and older workers do not report them.
+    -- Free bytes say nothing about inodes, quotas and I/O errors.
     local is_low = tmp.nearly_full or blobs.nearly_full
     local may_differ = not is_low and met.tried[name] ~= 'sound' and not (met.is_measured and tmp.free)
     return not (may_differ and met.strikes < STRIKES_MAX) and

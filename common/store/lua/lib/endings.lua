@@ -53,9 +53,8 @@ local function read(group)
                    'began', 'on-fail', 'cancelled', 'retain', 'expires', 'unfetched', 'has-unfetched')
     if not s[6] then
         s[1] = groups.recreate(group)
-        s[6] = call('HGET', 'set:' .. group, 'created')
     end
-    return {last = s[1], watch = s[2], await = s[3], closed = s[4], remade = s[5], created = s[6], callback = s[7],
+    return {last = s[1], watch = s[2], await = s[3], closed = s[4], remade = s[5], callback = s[7],
             began = s[8], on_fail = s[9], cancelled = s[10], retain = s[11], expires = s[12], unfetched = s[13],
             has_unfetched = s[14]}
 end
@@ -84,7 +83,7 @@ function t.end_all(group, ids, state, retention, started, finished)
     end
     local is_last = call('ZCARD', live) == 0
     if is_last then
-        members.start_expiry(group, s.created, s.closed, retention)
+        members.start_expiry(group, s.closed, retention)
         if is_needed or s.retain or s.expires or s.has_unfetched then
             groups.review_expiry(group)
         end

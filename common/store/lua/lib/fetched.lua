@@ -7,11 +7,7 @@
 -- The files that are kept beside a result are not fetched with it. So they and the record outlast a result that was
 -- only marked, and stay in the quota.
 --
--- Marking only adds a field, so release 0.2.0 serves a fetched result like any other. That release does not know the
--- keys below: a result that it removes stays listed until it is dropped here.
---
--- Keys. PLACE is `redis` or `disk`: where the result's bytes are. The names start with out:, which a Redis user that
--- was set up for 0.2.0 may write.
+-- Keys. PLACE is `redis` or `disk`: where the result's bytes are.
 --   job:ID             also spare: when the result was marked. (`fetched` is older, and means that it was removed.)
 --   out:fetched:PLACE  zset of ids, by when their records expire: the oldest result first
 --   out:fetched        hash ID -> size and blob names, space-separated. An expiry runs no script, so this entry is
@@ -140,7 +136,7 @@ function t.release(id)
     end
 end
 
--- Discards a listed result, whose record may have expired or been changed by release 0.2.0. Returns its size.
+-- Discards a listed result, whose record may have expired or changed. Returns its size.
 -- cause: the shortage (evicted.lua), if there is one.
 local function drop(id, at, cause)
     local bytes, names = entry_of(id)
@@ -158,7 +154,7 @@ local function drop(id, at, cause)
     return bytes or 0
 end
 
--- quota.lua counts only jobs that have an entry in quota:bytes, also in release 0.2.0.
+-- quota.lua counts only jobs that have an entry in quota:bytes.
 local function leave_quota(id, sender)
     local sizes = 'quota:bytes:' .. sender
     local r = call('HMGET', sizes, id, 'sum')

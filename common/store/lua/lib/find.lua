@@ -133,7 +133,7 @@ return function(filter, limit, chunk, score, last)
         local kind = filter.pool and 'run' or filter.kind
         local kinds, parts = kind and {kind} or work_queues.kinds(), {}
         local queues = filter.pool and {queue_of(kind, filter.pool)} or work_queues.all(kind)
-        local active = (filter.state or kind) and not formats.is_relisting() and few_active(queues)
+        local active = (filter.state or kind) and not migration.is_relisting() and few_active(queues)
         if not active then
             return false
         end

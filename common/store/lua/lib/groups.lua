@@ -17,7 +17,7 @@
 --                  accepts members and counts as ended whenever none is live;
 --                  incomplete: the group was lost and then closed; members that had ended before are unknown;
 --                  watch, await: publish the next member's end, or the group's end. If watch is a time and not 1, ends
---                  until then may be published with their results, and leave it set. Older releases take it for 1;
+--                  until then may be published with their results, and leave it set;
 --                  callback and its fields, as in a job; deleted: a client's cancel also ends retried members;
 --                  on-fail: cancel the group after so many failed members; stopped: that has happened;
 --                  began, finished: when the first member started and the last one ended; cpu (ms);
@@ -60,7 +60,6 @@ function t.is_empty(group)
     return call('ZCARD', 'set-live:' .. group) == 0 and not has_submits(group)
 end
 
--- Adds the group to `groups` if absent. Older releases do not, so their groups are added at their next use.
 local function add_to_list(group)
     call('ZADD', 'groups', 'NX', call('HGET', 'set:' .. group, 'created'), group)
 end
@@ -73,7 +72,7 @@ function t.review_expiry(group)
 end
 
 local function start_expiry(group, is_closed, retention)
-    members.start_expiry(group, call('HGET', 'set:' .. group, 'created'), is_closed, retention)
+    members.start_expiry(group, is_closed, retention)
     t.review_expiry(group)
 end
 
@@ -130,6 +129,7 @@ function t.make(group, name, retention, callback, on_fail, fields)
         call('HSET', 'set:' .. group, 'on-fail', on_fail)
     end
     call('HSETNX', 'set:' .. group, 'created', (clock()))
+    add_to_list(group)
     call('HSET', 'set:' .. group, 'name', name)
     if callback ~= '' then
         call('HSET', 'set:' .. group, 'callback', callback)
@@ -404,7 +404,6 @@ function t.view(group, answer, retention)
     end
     if retention then
         t.touch(group, retention)
-        add_to_list(group)
     end
     for _, value in ipairs({
         t.state(group), s.name, s.created, s.accepted or '0', call('ZCOUNT', live, '-inf', '(' .. RUNNING),

@@ -1,5 +1,5 @@
 -- SPDX-License-Identifier: Apache-2.0
--- job_results.lua - hands the end and the result of a job to others: later jobs, subscribers, callbacks and pulls.
+-- job_results.lua - passes the end and the result of a job to others: later jobs, subscribers, callbacks and pulls.
 local t = {}
 
 -- Returns a job's result as input for another job: {bytes, blob or text}; or nil and the reason.

@@ -88,8 +88,6 @@
 --   workers         zset of names by last beat; worker:NAME and slots:NAME are the beat's JSON, 5 s
 --   work:returned   when a worker last ended a silence of all workers, 1 min (await_owner.lua)
 --   work:drain:NAME exists if that worker must finish its jobs and exit, 1 day
---   readers:KIND    exists while a worker consumes bundles of this kind, 5 s; `large` or 1 by the last one's limit
---   work:small-bundles  exists while workers with both limits take turns in writing that key, 5 s
 --   slot-limits     hash SENDER -> slots that its jobs may use at a time, from the gateways' key file
 --   running:SENDER  for a sender with a limit: hash ID -> slots of each claimed job, until its attempt ends or a
 --                   count finds that it has; `wanted`: slots of the job that was refused last

@@ -31,9 +31,8 @@ function t.extend_ttl(group, ms)
     end
 end
 
--- Sets the TTL of a group without live members, and lists the group if an older release has created it.
-function t.start_expiry(group, created, is_closed, retention)
-    call('ZADD', 'groups', 'NX', created, group)
+-- Sets the TTL of a group without live members.
+function t.start_expiry(group, is_closed, retention)
     on_keys('PEXPIRE', group, (is_closed or tonumber(retention) >= t.OPEN_MS) and retention or t.OPEN_MS)
 end
 

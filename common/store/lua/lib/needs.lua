@@ -15,8 +15,7 @@
 --   set:ID        also members-kept: 1 if some members may be kept for longer
 --   job:ID        also withheld: the result is removed for clients, but its bytes are needed. Its blob, or ''
 --
--- A needed record gets a long TTL that is renewed, so that no key stays for ever after a downgrade to a release that
--- does not know these names.
+-- A needed record gets a long TTL that is renewed, so that no key stays for ever if its entry in work:needed is lost.
 local LEASE_MS = 30 * 86400000
 local RELEASED_MS = 3600000 -- the least time for which a record outlives its extension
 local t = {}

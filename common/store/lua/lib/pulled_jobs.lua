@@ -4,9 +4,6 @@
 -- A pull leaves the record as it is, and the result readable. The answer of a pull with an Idempotency-Key has its own
 -- copy of the results, and outlasts their eviction.
 --
--- Release 0.5.0 only takes a pulled job out of done:KIND, which does not prove a pull: jobs also leave that set by age,
--- or never enter it. So what its gateways have returned stays for its regular time.
---
 --   work:pulled  zset of ids, by the time of the pull; a later time if the job was still in use at the last look
 local PULLED, DONE = 'work:pulled', 'done:hash' -- no other kind is pulled
 local KEPT_MS, RECHECK_MS = 120000, 30000
@@ -44,15 +41,6 @@ function t.free_memory(cause)
     evicted.note(gone, evicted.PULLED, cause)
     evicted.delete(gone)
     return #entries > 0
-end
-
--- Removes entries of jobs whose expiry release 0.5.0 has seen first.
-function t.trim(retention)
-    for _, id in ipairs(call('ZRANGEBYSCORE', PULLED, '-inf', now_ms() - retention, 'LIMIT', 0, STEP)) do
-        if call('EXISTS', 'job:' .. id) == 0 then
-            call('ZREM', PULLED, id)
-        end
-    end
 end
 
 return t

@@ -4,8 +4,7 @@
 -- replace(job, change, is_dry, retention) returns true if it did (or would do) that, false and perhaps a reason if the
 -- job refuses it, and nil if it does not concern the job. `change` has the fields of rewrite.lua, and:
 --   act                   id of the bulk operation
---   owner                 the sender whose jobs may be replaced. Release 0.3.0 calls it `sender`, and so refuses all
---                         jobs if it takes over an operation, of whose change it would apply only a part
+--   owner                 the sender whose jobs may be replaced. Release 0.3.0 stored it as `sender`
 --   kinds, environments   by name: true if the change is valid there, or the reason why not
 --   pools                 likewise by the pool that a job names, or ''; sizes: cores and memory of the valid ones
 --   not_owner             the reason for refusing jobs in place, if the caller may not run those
@@ -33,6 +32,7 @@ return function(job, change, is_dry, retention)
                    refs = old.input, placed = job.placed}
         local line = string.format('{"id":"%s","epoch":%s,"created":%.0f,"attempts_max":%d', id, this_call.epoch, b.created,
                                    old.attempts_max)
+        line = line .. (old.excludes_default and ',"excludes_default":1' or '')
         old.replaces = job.id
         for name, value in pairs(old) do
             if type(value) == 'string' and not DROPPED[name] then

@@ -27,7 +27,6 @@ return function(now)
 
     shorten('leader', LEADER_MS)
     shorten('settling', SETTLING_MS)
-    shorten('work:small-bundles', BEAT_MS)
     move_to_now('work:gateways')
     move_to_now('work:census:seen')
     for _, name in ipairs(move_to_now('workers')) do
@@ -35,7 +34,6 @@ return function(now)
         shorten('slots:' .. name, BEAT_MS)
     end
     for _, queue in ipairs(work_queues.all()) do
-        shorten('readers:' .. queue, BEAT_MS)
         shorten('lane-readers:' .. queue, BEAT_MS)
         move_to_now('lane-readers:' .. queue)
     end

@@ -11,7 +11,6 @@
 --   numbers, options          integer parameters and job options, as texts by name
 return function(message, change)
     local BLOBS_MAX, LISTS_BYTES, VERSIONS_BYTES = 16, 4096, 8192 -- INPUT_BLOBS_MAX, PARAMS_REST_BYTES, input_versions
-    local MARK, POOL_MARK = 'job.output', 'job.pool' -- PARAMS_OUTPUT_MARK, PARAMS_POOL_MARK
     local SEAL, SEAL_BYTES = 'MILLRACE_VOUCHER=', 192 -- IN_PLACE_SEAL, PARAMS_SEAL_BYTES
     local has_files = change.program or change.data
 
@@ -99,9 +98,6 @@ return function(message, change)
             is_new = is_new or message[name] ~= value
             message[name] = value
         end
-        if message.pool then
-            put(params, POOL_MARK, message.pool ~= 'default' and encode(message.pool))
-        end
     end
 
     local function bytes_of_lists()
@@ -182,6 +178,7 @@ return function(message, change)
         return nil, true, "the addresses and versions of a job's objects may total " .. VERSIONS_BYTES .. ' bytes'
     end
     message.params = join(params)
-    params[MARK], params[POOL_MARK], params.set = false, false, message.kind ~= 'run' and params.set
+    params['job.output'], params['job.pool'] = false, false -- common/job/stored_marks.h
+    params.set = message.kind ~= 'run' and params.set
     return join(params), is_new
 end

@@ -3,7 +3,7 @@
 --
 -- running:SENDER has every claimed job, so its sum is an upper bound: a claim that fits beside it needs no count, and
 -- any other claim counts. Workers' reports only choose lanes, and share one count a second. Claims and
--- transition.release keep that count current; lapsed leases and the jobs of older workers show in the next one.
+-- transition.release keep that count current; lapsed leases show in the next one.
 --
 --   work:slots:SENDER   hash, 1 s: all, wanted, and @WORKER -> slots in use there
 return function(sender, now)

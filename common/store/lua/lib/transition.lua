@@ -10,8 +10,7 @@
 --
 -- `job` is a table from read() or hold(). `...` are more fields and values for the record. `retention` is in ms.
 -- `ties` is the record's field of that name: without it, links.lua and groups.lua are skipped.
--- `placed` is the record's field, too. Release 0.3.0 ignores it and adds such a job to ix:KIND, so each transition
--- also removes the job from there.
+-- `placed` is the record's field, too.
 local t = {}
 
 function t.read(id)
@@ -62,7 +61,6 @@ function t.index(id, kind, score, ties, placed)
     local text = score % 1 == 0 and score < 2 ^ 53 and string.format('%d', score) or score
     call('ZADD', 'ix:' .. queue_of(kind, placed), text, id)
     if placed then
-        call('ZREM', 'ix:' .. kind, id)
         call('SADD', 'work:pools', placed)
     end
     if ties then
@@ -95,9 +93,6 @@ function t.count_end(job, state, retention)
         call('ZADD', 'jobs', call('HGET', 'job:' .. id, 'created'), id)
         drop_request(id)
     else
-        call('ZREM', 'ix:' .. kind, id)
-    end
-    if job.placed then
         call('ZREM', 'ix:' .. queue_of(kind, job.placed), id)
     end
     if state ~= 'completed' and job.state ~= 'in-progress' then
@@ -313,7 +308,6 @@ function t.fail(job, now, retention, code, detail, packed, kept_max, ...)
     kept_inputs.drop(job.id)
     call('HSET', 'job:' .. job.id, 'state', 'failed', 'finished', now, 'code', code, 'detail', detail, 'input',
          packed and kept_inputs.keep(job.id, packed, now, retention, kept_max) or 0, ...)
-    call('HDEL', 'job:' .. job.id, 'reruns') -- a retry by release 0.5.0 would keep them
     t.count_end(job, 'failed', retention)
 end
 
@@ -372,7 +366,6 @@ function t.retry(job, packed, now, at)
     kept_inputs.drop(id)
     outbox_entries.add(id, at)
     local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
-    copies.remove({id}) -- release 0.4.0 leaves one, which may name other versions of its objects
     if others then -- the job never ran, and waits for them again
         call('SET', 'in:' .. id, packed)
         call('HSET', key, 'waits', others)

@@ -26,34 +26,23 @@ function t.kind_of(queue)
     return string.match(queue, '^(run)%-') or queue
 end
 
--- Leaves a live job of the kind run in the index that its record names, and any other in none. queue: another one
--- whose index may have it. Of two scores, that in ix:run is the newer, since only release 0.3.0 leaves two.
-function t.reindex(id, queue)
-    local r = call('HMGET', 'job:' .. id, 'state', 'placed')
-    local own, score = queue_of('run', r[2]), nil
-    for _, name in ipairs({'run', own, queue}) do
-        score = score or call('ZSCORE', 'ix:' .. name, id)
-        call('ZREM', 'ix:' .. name, id)
-    end
-    if score and r[1] and not is_end(r[1]) then
-        call('ZADD', 'ix:' .. own, score, id)
-        if r[2] then
-            call('SADD', 'work:pools', r[2])
-        end
-    end
-end
-
 -- Moves a job of the kind run to a pool. The caller sees to its message.
 function t.place(id, pool)
     local key = 'job:' .. id
     local before = call('HGET', key, 'placed') or 'default'
-    if pool ~= before then
-        call('HDEL', key, 'placed', 'blocked')
-        if pool ~= 'default' then
-            call('HSET', key, 'placed', pool)
-        end
+    if pool == before then
+        return
     end
-    t.reindex(id, queue_of('run', before))
+    call('HDEL', key, 'placed', 'blocked')
+    if pool ~= 'default' then
+        call('HSET', key, 'placed', pool)
+        call('SADD', 'work:pools', pool)
+    end
+    local score = call('ZSCORE', 'ix:' .. queue_of('run', before), id)
+    if score then
+        call('ZREM', 'ix:' .. queue_of('run', before), id)
+        call('ZADD', 'ix:' .. queue_of('run', pool), score, id)
+    end
 end
 
 -- A job's memory never shrinks, so a message with more than the record shows a growth that Redis has lost.

@@ -116,9 +116,7 @@ end
 
 -- ---- the walk ----
 
--- A gateway of release 0.3.0 must not join a walk through the indexes of pools.
-local suffix = call('EXISTS', 'work:pools') == 1 and ':pools' or ''
-local key, found_key = 'work:audit' .. suffix, 'work:found' .. suffix
+local key, found_key = 'work:audit', 'work:found'
 
 -- Checks an outbox entry and returns its size.
 local function check_message(id)

@@ -149,7 +149,7 @@ local function judge(counted)
     local orphans = find_orphans()
     local late = call('ZRANGEBYSCORE', index, WAITING, WAITING + now - PENDING_MS, 'WITHSCORES', 'LIMIT', 0, 1)[2]
     if not orphans[1] and not late and call('ZCOUNT', index, '-inf', now - PENDING_MS) == 0 or
-        call('HEXISTS', 'paused', counted.kind) == 1 then -- older workers move its messages to a delay queue
+        call('HEXISTS', 'paused', counted.kind) == 1 then
         s = {running = s.running, waiting = s.waiting, woken = s.woken, pruned = s.pruned}
         return
     end
@@ -196,18 +196,6 @@ local function put_in_outbox(id, packed)
     table.insert(answer.again, id)
 end
 
--- Workers of release 0.4.0 only count their passes of a job that they do not fit, and do not note when.
-local function note_passes(id, unfit)
-    local learned = cjson.decode(unfit)
-    if learned.passes == learned.noted then
-        return false
-    end
-    learned.noted = learned.passes
-    call('HSET', 'job:' .. id, 'unfit', cjson.encode(learned))
-    enqueued.note(id, now + PASSED_MS)
-    return true
-end
-
 -- Returns the bytes of the job's new message, or nil if nothing is left to make one from.
 local function send_again(id, parent, number)
     local packed, blob, bytes = copies.message_of(id)
@@ -232,9 +220,9 @@ end
 
 -- at: since when the job waits; nil for one in progress. Returns the bytes that it adds to the outbox.
 local function settle_job(id, at)
-    local state, ties, parent, number, sent, sent_at, unfit, suspect_at = unpack(call('HMGET', 'job:' .. id,
-        'state', 'ties', 'parent', 'member', 'sent', 'sent-at', 'unfit', 'suspect-at'))
-    if state ~= (at and 'pending' or 'in-progress') or at and unfit and note_passes(id, unfit) or
+    local state, ties, parent, number, sent, sent_at, suspect_at = unpack(call('HMGET', 'job:' .. id,
+        'state', 'ties', 'parent', 'member', 'sent', 'sent-at', 'suspect-at'))
+    if state ~= (at and 'pending' or 'in-progress') or
         sent_at and now - sent_at < math.min(WAIT_MAX_MS, RECHECK_MS * 2 ^ sent) then
         return 0
     elseif ties and tiles.is_abandoned(id) then

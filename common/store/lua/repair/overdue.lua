@@ -9,8 +9,8 @@ local LATE_JOBS, OUTBOX_BYTES = 1000, 26214400
 local now = clock()
 rewind(now)
 
-local function republish_late(kind, queue)
-    local index = 'ix:' .. queue
+local function republish_late(queue)
+    local index, kind = 'ix:' .. queue, work_queues.kind_of(queue)
     local are_queued = call('HEXISTS', 'paused', kind) + call('HEXISTS', 'work:lost:' .. queue, 'enough') > 0
     local late = are_queued and {} or call('ZRANGEBYSCORE', index, WAITING, WAITING + now - 60000, 'LIMIT', 0, LATE_JOBS)
     for _, id in ipairs(late) do
@@ -23,11 +23,6 @@ local function republish_late(kind, queue)
     end
 end
 
-for _, queue in ipairs(work_queues.all('run')) do
-    if queue ~= 'run' then -- the leader may be of release 0.3.0, which knows no pools
-        republish_late('run', queue)
-    end
-end
 if not call('SET', 'leader', ARGV[2], 'NX', 'PX', LEADER_MS) then
     if call('GET', 'leader') ~= ARGV[2] then
         return 'ok'
@@ -36,15 +31,16 @@ if not call('SET', 'leader', ARGV[2], 'NX', 'PX', LEADER_MS) then
 end
 call('ZREMRANGEBYSCORE', 'spent', '-inf', now - ARGV[3]) -- blobs that no gateway has deleted
 call('ZREMRANGEBYSCORE', 'fetched', '-inf', now - ARGV[3])
-pulled_jobs.trim(ARGV[3])
 
 local has_more = ARGV[5] and fetched.trim(tonumber(ARGV[5]))
 has_more = ARGV[4] == '1' and eviction.free_memory(evicted.REDIS) or has_more
 kept_inputs.trim(now, 1000)
 local kinds = work_queues.kinds()
 has_more = removed.trim(kinds) or has_more
+for _, queue in ipairs(work_queues.all()) do
+    republish_late(queue)
+end
 for _, kind in ipairs(kinds) do
-    republish_late(kind, kind)
     call('ZREMRANGEBYSCORE', 'done:' .. kind, '-inf', now - ARGV[3])
 end
 job_lists.groups_trim(100)

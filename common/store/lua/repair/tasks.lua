@@ -6,7 +6,7 @@
 -- HELD_MS. inline_max: the largest message body that workers accept.
 -- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
 --
---   migrate       brings the data of an older format to the current one (formats.lua)
+--   migrate       brings the data of an older format to the current one (migration.lua)
 --   cancel:GROUP  cancels a group's live members, and those that are still being submitted
 --   act:ID        a bulk operation (bulk.lua)
 --   look          checks jobs that wait for others, and publishes those that may start
@@ -32,7 +32,7 @@ function steps.migrate()
         call('ZADD', 'works', now + FULL_MS, 'migrate')
         return false
     end
-    return formats.migrate()
+    return migration.continue()
 end
 
 -- ---- cancel ----
@@ -197,7 +197,7 @@ end
 
 -- ---- needed ----
 
-local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- release 0.2.0 ends jobs and holders without requesting a review
+local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- renews the TTL of a record that is needed
 local RENEW_MS = 86400000
 local reviewed = 0 -- jobs in this step
 
@@ -422,7 +422,7 @@ local function check_job(id)
     if r[1] ~= 'pending' or not r[2] then
         return
     end
-    links.need_predecessors(id, '+inf') -- release 0.2.0 may have made the record
+    links.need_predecessors(id, '+inf') -- a record stored by release 0.2.0 lacks these
     for other in string.gmatch(r[2], '[^,]+') do
         local how, key = state_of(other)
         if how == 'live' then

@@ -204,7 +204,7 @@ def test_a_worker_that_learns_of_a_pause_before_it_consumes_becomes_ready(gatewa
 
 
 def test_the_store_refuses_a_claim_for_a_paused_kind(gateway):
-    """This stops a worker that has not learned of the pause yet, or is of an older version."""
+    """This stops a worker that has not learned of the pause yet."""
     gateway.servers.store().hset("paused", "hash", 1)
     job = submit_unbundled(gateway)  # a job in a bundle is not claimed
     worker = gateway.start_worker(MILLRACE_KINDS="hash")

@@ -178,8 +178,7 @@ def test_a_flood_of_small_jobs_moves_out_of_another_senders_lane(senders, server
     worker.sigstop()
     try:
         store = servers.store()
-        for readers in "readers:hash", "lane-readers:hash":
-            store.persist(readers)
+        store.persist("lane-readers:hash")
         store.hset("pace", mapping={"hash|jobs": 100, "hash|seconds": 0.0001})
         store.hset("lanes:hash", "until:0", 2**52)
         submit_many(senders, "ann", 500, "hash", iterations=30_000)
@@ -207,28 +206,16 @@ def test_a_worker_of_one_kind_returns_from_a_released_lane(senders, servers):
     completed(senders, [submit(senders, "ann", "spin", seconds=0)])
 
 
-@pytest.mark.not_core
-def test_jobs_in_lanes_without_a_consumer_move_to_the_kinds_queue(senders, servers):
-    """Older workers after a rollback, and an older ScaledObject, see only the kind's queue."""
-    worker = start_lane_worker(senders, 1)
+@pytest.mark.parametrize("has_gateway", [True, pytest.param(False, marks=pytest.mark.not_core)])
+def test_senders_take_turns_after_scaling_from_zero(senders, has_gateway):
     wait_for_lanes(senders)
-    jobs = [submit(senders, sender, "spin", seconds=600) for _ in range(10) for sender in ("ann", "bob", "carl")]
-    assert sum(lane_messages(servers, "millrace.spin")) > 10
-    worker.kill9()
-    eventually(lambda: not sum(lane_messages(servers, "millrace.spin")), deadline=60, what="lanes without messages")
-    waiting = []
-
-    def take_waiting():
-        with servers.amqp() as connection:
-            channel = connection.channel()
-            while properties := channel.basic_get("millrace.spin", auto_ack=True)[1]:
-                waiting.append(properties.message_id)
-        return set(jobs) <= set(waiting)
-
-    eventually(take_waiting, what="a message for each job")  # a gateway may still be moving the last one
-    assert sorted(waiting) == sorted(jobs)
-    submit(senders, "carl", "spin", seconds=0)
-    assert not sum(lane_messages(servers, "millrace.spin"))
+    jobs = [submit(senders, sender, "spin", seconds=0.3) for sender in ["ann"] * 30 + ["bob"]]
+    if not has_gateway:
+        senders.gateways.pop().stop()
+        senders.servers.store().delete("work:gateways")
+    worker = senders.start_worker(MILLRACE_SLOTS=1, MILLRACE_KINDS="spin")
+    eventually(lambda: worker.events("job-started", job_id=jobs[-1]), 60)
+    assert [line["job_id"] for line in worker.events("job-started")].index(jobs[-1]) < 20
 
 
 @pytest.mark.not_core

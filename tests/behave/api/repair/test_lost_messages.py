@@ -51,7 +51,6 @@ def test_purged_jobs_run_from_their_copies(fleet):
 @pytest.mark.not_core
 def test_the_jobs_of_purged_bundles_run_from_their_copies(fleet):
     store = fleet.servers.store()
-    store.set("readers:hash", 1)  # as if a busy worker read bundles
     fleet.start_gateway()
     line = json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "0-99"})
     jobs = {}

@@ -36,7 +36,7 @@ def restart_gateway(fleet, **settings):
 
 
 def move_to_default(servers, queue):
-    """Moves the first message to where a gateway of 0.3.0 would have sent it."""
+    """Moves the first message to millrace.run, where a foreign producer publishes."""
     with servers.amqp() as connection:
         channel = connection.channel()
         channel.confirm_delivery()
@@ -56,8 +56,6 @@ def test_audit__counts_the_messages_of_each_pool(fleet):
     found = audit(fleet)
     assert found["ok"], found
     assert (found["kinds"]["run"]["live"], found["kinds"]["run"]["leases"]) == (6, 1)
-    move_to_default(fleet.servers, "millrace.run-arm")
-    assert audit(fleet)["exceptions"] == []
     purge(fleet.servers, "run-arm")
     [only] = audit(fleet)["exceptions"]
     assert (only["kind"], only["pool"], only["suspected"]) == ("run", "arm", True)
@@ -87,7 +85,7 @@ def test_a_dead_message_returns_to_its_pool__also_to_a_removed_one(fleet):
 def test_lost__a_job_without_a_copy_fails_only_if_no_pool_can_have_its_message(fleet):
     store = fleet.servers.store()
     moved, lost = (accepted(fleet, "cat", data=b"input", pool="arm") for _ in range(2))
-    store.delete(*store.keys("work:spares*"))  # as if release 0.4.0 had accepted them
+    store.delete(*store.keys("work:spares*"))
     kept = accepted(fleet, "true", pool="arm")
     accepted(fleet, "true")  # or the gateway would take the moved message out of millrace.run
     move_to_default(fleet.servers, "millrace.run-arm")
@@ -149,9 +147,8 @@ def test_deadlines_and_dependencies_in_a_pool_without_workers(fleet):
 
 
 @pytest.mark.not_core
-def test_an_overdue_retry_is_published_although_another_gateway_leads(fleet):
+def test_an_overdue_retry_is_published_to_its_pool(fleet):
     store = fleet.servers.store()
-    store.set("leader", "an older gateway")
     job = accepted(fleet, "true", pool="arm")
     purge(fleet.servers, "run-arm")
     store.set(f"in:{job}", store.hget(f"job:{job}", "message"))
@@ -159,18 +156,6 @@ def test_an_overdue_retry_is_published_although_another_gateway_leads(fleet):
     store.zadd("ix:run-arm", {job: WAITING + long_ago()})
     start_worker(fleet, "arm")
     assert completed_in(fleet, job) == "arm"
-
-
-@pytest.mark.not_core
-def test_wrong_index_entries_are_repaired__also_far_back(fleet):
-    store = fleet.servers.store()
-    ended, misplaced, twice = (accepted(fleet, "true", pool="arm") for _ in range(3))
-    cancel(fleet, ended)
-    store.zadd("ix:run-arm", {f"expired-{number}": number for number in range(1000)} | {ended: WAITING})
-    store.pipeline().zrem("ix:run-arm", misplaced).zadd("ix:run", {misplaced: 1, twice: 2}).execute()
-    eventually(lambda: store.zrange("ix:run-arm", 0, -1) == [misplaced, twice], 30, every=0.2)
-    assert not store.exists("ix:run")
-    assert audit(fleet)["ok"]
 
 
 @pytest.mark.not_core(but=["worker"])

@@ -262,15 +262,6 @@ def test_a_schedule_of_0_2_0_keeps_its_blob_and_the_program_of_another_key(fleet
     assert fire(adam, path)["runs"] == 1
 
 
-def test_schedule_deleted_by_0_2_0_releases_its_blob(fleet: Any, ann: Caller) -> None:
-    blob, store = ann.made("PUT", "/blobs", data=b"weekly"), fleet.servers.store()
-    schedule = make(ann, run(blob=f"{blob}/data")).rpartition("/")[2]
-    seconds, micros = store.time()
-    change = store.pipeline().delete(f"schedule:{schedule}").zrem("schedules", schedule)
-    change.zadd("schedule:changes", {schedule: seconds * 10**6 + micros}).execute()
-    eventually(lambda: ann("DELETE", f"/blobs/{blob}").ok, deadline=30)
-
-
 def test_program_and_blob_are_kept_again_after_redis_has_lost_its_data(fleet: Any, ann: Caller) -> None:
     blob = ann.made("PUT", "/blobs", data=b"weekly")
     data = ann.made("PUT", "/data?name=ref", data=b"weekly")

@@ -329,15 +329,3 @@ def test_schedules_are_restored_after_redis_loses_its_data(fleet: Any) -> None:
         return active in listed and paused in listed and deleted not in listed
     eventually(is_restored)
     assert fleet.servers.store().zscore("schedules", active["id"]) < float("inf")
-
-
-@pytest.mark.not_core
-def test_changes_by_an_older_gateway_survive_a_loss_of_redis_data(fleet: Any) -> None:
-    """An older gateway does not write to schedule:changes."""
-    redis, deleted, new = fleet.servers.store(), create(fleet)["id"], str(uuid.uuid4())
-    change = redis.pipeline().rename(f"schedule:{deleted}", f"schedule:{new}")
-    change.zrem("schedules", deleted).zadd("schedules", {new: "inf"}).execute()
-    eventually(lambda: redis.zscore("schedule:changes", new), deadline=30)
-    redis.flushall()
-    eventually(lambda: redis.exists(f"schedule:{new}") and redis.zscore("schedule:changes", deleted))
-    eventually(lambda: not redis.exists(f"schedule:{deleted}"))

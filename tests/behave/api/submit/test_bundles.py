@@ -19,8 +19,6 @@ from harness import LONG, eventually, refused
 from queue_tools import publish_products
 
 QUEUE = "millrace.hash.bundles"
-READERS = "readers:hash"  # exists while a worker consumes QUEUE
-SINGLES_MIN = 1000  # of api/queue/bundler.c
 
 
 def digest(data, iterations=1):
@@ -138,14 +136,14 @@ def submit_batch(fleet, count, iterations=2):
     return large_bundles.submit_batch(fleet, *[32] * count, iterations=iterations)
 
 
-def backlog_without_a_worker(fleet, count=20):
-    """Fills the kind's queue. Returns `count` further jobs, which wait in bundles, and the number of all jobs."""
-    jobs = submit_batch(fleet, SINGLES_MIN)
+def backlog_without_a_worker(fleet):
+    """Returns jobs that wait in bundles, and the number of all jobs. A gateway that has just started sends none."""
+    jobs = {}
 
     def bundled():
-        more = submit_batch(fleet, count)
+        singles, more = depth(fleet, "millrace.hash"), submit_batch(fleet, 20)
         jobs.update(more)
-        return depth(fleet, "millrace.hash") <= len(jobs) - count and depth(fleet, QUEUE) and more
+        return depth(fleet, "millrace.hash") == singles and depth(fleet, QUEUE) and more
     return eventually(bundled, what="bundles"), len(jobs)
 
 
@@ -154,7 +152,7 @@ def await_completed(fleet, count):
     fleet.assert_adds_up()
 
 
-def test_without_a_worker_tiny_jobs_wait_in_bundles_behind_a_long_queue(fleet):
+def test_without_a_worker_tiny_jobs_wait_in_bundles(fleet):
     jobs, count = backlog_without_a_worker(fleet)
     eventually(lambda: fleet.call("GET", "/scaling").json()["kinds"]["hash"]["waiting"] == count, what="all jobs wait")
     assert fleet.call("GET", "/scaling").json()["kinds"]["hash"]["slots"] >= 1
@@ -168,28 +166,6 @@ def test_without_a_worker_tiny_jobs_wait_in_bundles_behind_a_long_queue(fleet):
     await_completed(fleet, count)
     check_results(fleet, jobs)
     assert fleet.job(cancelled)["state"] == "cancelled"
-
-
-@pytest.mark.not_core
-def test_only_enough_bundles_are_split_to_keep_the_queue_long(fleet, servers):
-    backlog_without_a_worker(fleet, 3 * SINGLES_MIN)
-    with servers.amqp() as connection:
-        connection.channel().queue_purge("millrace.hash")
-        eventually(lambda: depth(fleet, "millrace.hash") >= SINGLES_MIN and
-                   connection.channel().queue_declare(QUEUE, passive=True).method.consumer_count == 0,
-                   deadline=60, what="the gateway has refilled the queue, and stopped")
-    assert depth(fleet, QUEUE) > 0
-
-
-@pytest.mark.not_core
-def test_waiting_bundles_are_split_for_a_worker_that_reads_none(fleet):
-    """Its job keeps the queue long, as a steady backlog would."""
-    first = fleet.submit("hash", b"long", iterations=1_000_000_000)
-    _, count = backlog_without_a_worker(fleet)
-    worker = fleet.start_worker("--once", MILLRACE_KINDS="hash")
-    eventually(lambda: fleet.job(first)["state"] == "in-progress", what="the claim")
-    eventually(lambda: depth(fleet, "millrace.hash") == count, deadline=60, what="a message for each job")
-    worker.kill9()
 
 
 @pytest.mark.not_core
@@ -267,16 +243,15 @@ def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
 
 
 def frozen_worker(fleet):
-    """Starts a worker and stops it with SIGSTOP; gateways keep publishing bundles for it. Stopping only the executor is
-    not enough, because the worker replaces it after 5 s."""
+    """Starts a worker and stops it with SIGSTOP. Stopping only the executor is not enough, because the worker replaces it
+    after 5 s."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     worker.sigstop()
-    fleet.servers.store().set(READERS, 1)
     return worker
 
 
 def queue_bundles(fleet, count):
-    """Leaves jobs queued in bundles. Their worker is dead, but gateways keep bundling while the key READERS exists."""
+    """Leaves jobs queued in bundles. Their worker is dead."""
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, count)
     worker.kill9()
@@ -324,25 +299,6 @@ def test_stats_and_audit_count_the_jobs_in_queued_bundles(fleet, servers):
 
 
 @pytest.mark.not_core
-def test_bundles_without_a_consumer_are_split_into_single_messages(fleet, servers):
-    """This happens after a rollback to older workers, which consume only the kind's queue."""
-    worker = start_worker(fleet, MILLRACE_SLOTS=1)
-    worker.sigstop()
-    jobs = submit_many(fleet, 300)
-    worker.kill9()
-    with servers.amqp() as connection:
-        channel = connection.channel()
-        # One more if the worker was frozen between completing its last job and the ack.
-        eventually(lambda: channel.queue_declare(QUEUE, passive=True).method.message_count == 0 and
-                   channel.queue_declare("millrace.hash", passive=True).method.message_count in (300, 301),
-                   deadline=60, what="no bundle, and a message for each job")
-    assert fleet.events("bundle-taken-apart")
-    fleet.start_worker()
-    check_results(fleet, jobs)
-    fleet.assert_adds_up()
-
-
-@pytest.mark.not_core
 def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
     worker = frozen_worker(fleet)
     jobs = submit_many(fleet, 50)
@@ -357,30 +313,21 @@ def test_cancelling_a_bundled_job_does_not_affect_the_others(fleet):
 
 @pytest.mark.not_core
 def test_a_worker_dead_letters_a_malformed_bundle(fleet, servers):
-    worker = start_worker(fleet, MILLRACE_SLOTS=1)
+    worker, before = start_worker(fleet, MILLRACE_SLOTS=1), counted_as_dead(fleet)
     with servers.amqp() as connection:
         line = b'55\n{"id":"%s","body":0}\n'
         for body in b"", b"12\n{}", b"x", line % str(uuid.uuid4()).encode() + line % (b"?" * 36):
             properties = pika.BasicProperties(message_id=str(uuid.uuid4()), delivery_mode=2)
             connection.channel().basic_publish("", QUEUE, body, properties)
     eventually(lambda: len(worker.events("message-dead")) == 4, what="four dead messages")
-    assert fleet.call("GET", "/dead").json()["count"] == 4
+    eventually(lambda: counted_as_dead(fleet) == before + 4, what="the metric counts them")
+    letters = fleet.call("GET", "/dead").json()["dead"]
+    assert [(letter["kind"], "jobs" in letter) for letter in letters] == [("hash", False)] * 4
+    refused(fleet.call("POST", f"/dead/{letters[0]['id']}/replay"), 409, "wrong-state", "still no job")
 
 
 def counted_as_dead(fleet):
     return int(re.search(r"^millrace_dead_messages_total (\d+)", fleet.call("GET", "/metrics").text, re.M)[1])
-
-
-def test_a_gateway_dead_letters_and_counts_a_malformed_bundle(fleet, servers):
-    before = counted_as_dead(fleet)
-    with servers.amqp() as connection:
-        properties = pika.BasicProperties(message_id=str(uuid.uuid4()), delivery_mode=2)
-        connection.channel().basic_publish("", QUEUE, b"12\n{}", properties)
-    eventually(lambda: fleet.events("message-dead", job_id=properties.message_id), deadline=30, what="a dead message")
-    eventually(lambda: counted_as_dead(fleet) == before + 1, what="the metric counts the message")
-    (letter,) = fleet.call("GET", "/dead").json()["dead"]
-    assert letter["kind"] == "hash" and "jobs" not in letter
-    refused(fleet.call("POST", f"/dead/{letter['id']}/replay"), 409, "wrong-state", "still no job")
 
 
 @pytest.mark.not_core

@@ -5,8 +5,8 @@ import contextlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from large_bundles import (KIB, QUEUE, assert_hashed, await_large_bundles, bundles_of, queue_large_bundles,
-                           submit_batch, submit_together)
+from large_bundles import (KIB, QUEUE, assert_hashed, await_large_bundles, bundles_of, pose_as_worker,
+                           queue_large_bundles, submit_batch, submit_together)
 from lost_jobs import hurry
 from queue_tools import audit, purge, queue_length
 
@@ -63,19 +63,9 @@ def test_the_jobs_of_purged_large_bundles_run_from_their_copies(servers, make_fl
 
 
 @pytest.mark.not_core
-def test_large_bundles_are_split_when_their_workers_have_gone(fleet):
-    jobs = queue_large_bundles(fleet)
-    fleet.servers.store().delete("readers:hash")
-    eventually(lambda: queue_length(fleet.servers, "millrace.hash") == len(jobs), 60, what="a message for each job")
-    fleet.start_worker()
-    assert_hashed(fleet, jobs)
-    fleet.assert_adds_up()
-
-
-@pytest.mark.not_core
 def test_a_silent_broker_makes_the_gateway_copy_at_most_16_mib_into_bundles(servers, fleet):
     store = servers.store()
-    store.set("readers:hash", "large")
+    pose_as_worker(servers)
     with contextlib.closing(Proxy(servers.amqp_port)) as broker, ThreadPoolExecutor(100) as threads:
         fleet.start_gateway(MILLRACE_AMQP_URL=broker.url(servers.amqp_url), MILLRACE_CONFIRM_DEADLINE_MS=30_000)
         eventually(lambda: submit_together(fleet, 20 * KIB) and queue_length(servers, QUEUE), 30, every=0.2)
