@@ -400,13 +400,13 @@ static void on_ordered(void *ctx, const struct store_reply *reply)
 {
     struct results *s = ctx;
 
-    if (reply->item_count) {
-        s->is_last = !strcmp(reply->items->id, "over");
-        snprintf(s->cursor, sizeof s->cursor, "%s", (const char *)reply->items->data);
+    if (reply->answer == STORE_OK) {
+        s->is_last = !reply->has_more;
+        snprintf(s->cursor, sizeof s->cursor, "%s", reply->last_id);
     }
-    for (size_t i = 1; i < reply->item_count; i++)
+    for (size_t i = 0; i < reply->item_count; i++)
         request_result(s, reply->items[i].id);
-    s->is_caught_up = reply->item_count == 1 && !strcmp(reply->items->id, "wait");
+    s->is_caught_up = reply->must_wait && !reply->item_count;
     end_page(s, reply);
 }
 
@@ -724,7 +724,7 @@ static void on_group(void *ctx, const struct store_reply *reply)
         request_fail(r, ERR_NO_AFTER, "after names no job of this group, or one that has expired long ago");
     } else if (reply->answer != STORE_OK) {
         answer_store_error(r, reply->answer);
-    } else if (reply->item_count && !strcmp(reply->items->data, s->cursor)) { /* still searching for that job */
+    } else if (reply->last_id && !strcmp(reply->last_id, s->cursor)) { /* still searching for that job */
         store_group_order(store_held(s->gw->store), s->id, s->cursor, 0, false, on_group, r);
     } else {
         if (!s->is_continued) {

@@ -10,5 +10,5 @@ add_custom_command(
 
 add_library(store STATIC store.c boot.c adapter.c secure.c call.c ring.c reply.c subscribe.c notice.c url.c calls_lost.c calls_gateway.c
     calls_group.c calls_output.c calls_tasks.c calls_worker.c calls_bundle.c calls_lanes.c calls_quota.c tally.c held.c guard.c
-    merge.c wait.c ${library}.c)
+    merge.c request.c wait.c ${library}.c)
 target_link_libraries(store PUBLIC PkgConfig::libuv ground PRIVATE tls PkgConfig::hiredis)

@@ -78,10 +78,9 @@ void call_free(struct call *c)
     free(c);
 }
 
-/* Writes value in decimal at p, returns the end. */
-static char *put_int(char *p, int64_t value)
+char *put_int(char *p, int64_t value)
 {
-    char     digits[24];
+    char     digits[INT_TEXT_BYTES];
     int      n = 0;
     uint64_t rest = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
 
@@ -122,7 +121,7 @@ void call_text(struct call *c, const char *text) { call_bytes(c, text, strlen(te
 
 void call_int(struct call *c, int64_t value)
 {
-    char digits[24];
+    char digits[INT_TEXT_BYTES];
 
     call_bytes(c, digits, (size_t)(put_int(digits, value) - digits));
 }

@@ -14,8 +14,12 @@ foreach(path IN LISTS paths)
         string(APPEND declarations "local ${name}\n")
         string(APPEND definitions "${name} = (function()\n${text}end)()\n")
     elseif(table MATCHES "\nSCRIPT\\(${name},")
+        if(table MATCHES "\nSCRIPT\\(${name}, +read_named,") # in both forms the shebang becomes a comment
+            string(APPEND definitions "scripts.${name} = with_names(function(request)\n--${text}end)\n")
+        else()
+            string(APPEND definitions "scripts.${name} = function(ARGV)\n--${text}end\n")
+        endif()
         string(REGEX MATCH "^#!lua flags=([a-z-]+)" shebang "${text}")
-        string(APPEND definitions "scripts.${name} = function(ARGV)\n--${text}end\n") # the shebang becomes a comment
         if(shebang)
             string(APPEND registrations "register('${name}', {'${CMAKE_MATCH_1}'})\n")
         else()

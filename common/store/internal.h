@@ -113,6 +113,10 @@ void         call_text(struct call *c, const char *text);
 void         call_int(struct call *c, int64_t value);
 void         call_msg(struct call *c, const struct msg *m);
 
+/* Writes value in decimal at p, returns the end. */
+#define INT_TEXT_BYTES 24
+char *put_int(char *p, int64_t value);
+
 /* A new call whose subject and first argument is id. */
 struct call *call_about(struct store *s, enum script script, const char *id, store_fn *fn, void *ctx);
 
@@ -166,6 +170,38 @@ struct call *call_list_take(struct call_list *list);
 
 /* Takes c, for which there is no connection any more: holds it, or answers STORE_DOWN. */
 void call_unanswered(struct call *c);
+
+/* ---- request.c: named arguments ------------------------------------------ */
+
+struct argument {
+    const char *name;
+    enum { ARGUMENT_TEXT, ARGUMENT_INT, ARGUMENT_FLAG, ARGUMENT_LIST } type;
+    const void *value;  /* a text, or the items of a list */
+    int64_t     number; /* of a list: how many items */
+    size_t      item_bytes;
+    void (*pack_item)(struct buf *out, const void *item);
+};
+
+/* The script gets nil for a text that is NULL, and a number as decimal text (lua/README.md). */
+#define ARG_TEXT(key, text) {.name = (key), .type = ARGUMENT_TEXT, .value = (text)}
+#define ARG_INT(key, n) {.name = (key), .type = ARGUMENT_INT, .number = (n)}
+#define ARG_INT_IF(is_given, key, n) {.name = (key), .type = (is_given) ? ARGUMENT_INT : ARGUMENT_TEXT, .number = (n)}
+#define ARG_FLAG(key, is_set) {.name = (key), .type = ARGUMENT_FLAG, .number = (is_set)}
+#define ARG_LIST(key, items, count, pack) {(key), ARGUMENT_LIST, (items), (int64_t)(count), sizeof *(items), (pack)}
+#define ARGS(...) ((const struct argument[]){__VA_ARGS__ __VA_OPT__(, ){.name = NULL}})
+
+/* For the items of a list: an array of char, a pointer to char, and the members of a struct. */
+void pack_chars(struct buf *out, const void *chars);
+void pack_text(struct buf *out, const void *pointer);
+void pack_map(struct buf *out, const struct argument *arguments);
+
+/* A new call. The text `id`, if it has one, is its subject. */
+struct call *call_request(struct store *s, enum script script, store_fn *fn, void *ctx,
+                          const struct argument *arguments);
+#define CALL(s, script, fn, ctx, ...) call_run(call_request(s, SCRIPT_##script, fn, ctx, ARGS(__VA_ARGS__)))
+
+/* Adds a field to the request, but outside its map, so that Redis need not copy a large value once more. */
+void call_body(struct call *c, const char *name, const void *bytes, size_t len);
 
 /* ---- merge.c ------------------------------------------------------------- */
 
@@ -259,6 +295,7 @@ struct reply_parts {
     struct reply_parts *members; /* owned: one for each of ends */
     int64_t            *fences;  /* owned */
     int64_t             started_ms, until_ms;
+    bool                has_output, is_replaced; /* of a member: as in its end */
     int64_t             losses;     /* RUN: as in the lease */
     bool                is_tiled;   /* RUN: as in the lease */
     int64_t             reruns;     /* RUN, MINE: as in the lease */

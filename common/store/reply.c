@@ -255,68 +255,12 @@ static bool read_job(const char *id, const redisReply *r, struct reply_parts *ou
     return r->elements > 1 && read_record(id, r->element[1], &out->record);
 }
 
-static bool read_group_state(const redisReply *r, struct store_group *group)
-{
-    static const char *const names[] = {[GROUP_OPEN] = "open", [GROUP_CLOSED] = "closed", [GROUP_ENDED] = "ended"};
-    const char              *text = text_at(r, 1);
-
-    for (size_t i = 0; text && i < sizeof names / sizeof *names; i++)
-        if (strcmp(text, names[i]) == 0) {
-            group->state = (int)i;
-            return true;
-        }
-    return false;
-}
-
 /* A count, which Lua has as an integer and a hash as text. */
 static int64_t count_at(const redisReply *r, size_t i)
 {
     const char *text = text_at(r, i);
 
     return text ? strtoll(text, NULL, 10) : integer_at(r, i);
-}
-
-/* As groups.lua's view lists it. */
-static bool read_view(const redisReply *r, struct store_group *group)
-{
-    static const enum job_state states[] = {JOB_PENDING,   JOB_IN_PROGRESS, JOB_RETRYING,
-                                            JOB_COMPLETED, JOB_FAILED,      JOB_CANCELLED};
-    const size_t                count = sizeof states / sizeof *states;
-
-    if (r->elements != 25 + count || !read_group_state(r, group) || !(group->name = text_at(r, 2)))
-        return false;
-    group->created_ms = count_at(r, 3);
-    group->accepted = count_at(r, 4);
-    for (size_t i = 0; i < count; i++)
-        group->jobs[states[i]] = count_at(r, 5 + i);
-    group->ends = count_at(r, 5 + count);
-    group->callback = text_at(r, 6 + count);
-    group->called = text_at(r, 7 + count);
-    group->on_fail = count_at(r, 8 + count);
-    group->is_stopped = count_at(r, 9 + count);
-    group->began_ms = count_at(r, 10 + count);
-    group->finished_ms = count_at(r, 11 + count);
-    group->cpu_ms = count_at(r, 12 + count);
-    group->errors = text_at(r, 13 + count);
-    group->is_incomplete = count_at(r, 14 + count);
-    group->id = text_at(r, 15 + count);
-    group->sender = text_at(r, 16 + count);
-    group->description = text_at(r, 17 + count);
-    group->size = count_at(r, 18 + count);
-    group->retain_ms = count_at(r, 19 + count);
-    group->raised = count_at(r, 20 + count);
-    group->grown = count_at(r, 21 + count);
-    group->peaks = text_at(r, 22 + count);
-    group->unfetched_ms = count_at(r, 23 + count);
-    group->evicted = count_at(r, 24 + count);
-    return group->ends >= 0 && group->errors && group->callback && group->called && group->id && group->sender &&
-           group->description && group->peaks;
-}
-
-static bool read_group(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.group = &out->group;
-    return read_view(r, &out->group);
 }
 
 /* Where a list goes on, and how many entries of two elements each came with it. */
@@ -327,36 +271,6 @@ static bool read_page(const redisReply *r, struct store_reply *reply, size_t *co
     reply->last_id = text_at(r, 3);
     *count = r->elements < 4 ? 0 : (r->elements - 4) / 2;
     return reply->last_id && r->elements % 2 == 0;
-}
-
-static bool read_group_list(const redisReply *r, struct reply_parts *out)
-{
-    size_t count;
-
-    if (!read_page(r, &out->reply, &count))
-        return false;
-    out->groups = xcalloc(count, sizeof *out->groups);
-    out->reply.groups = out->groups;
-    out->reply.group_count = count;
-    for (size_t i = 0; i < count; i++) {
-        const redisReply *view = r->element[4 + 2 * i + 1];
-
-        if (view->type != REDIS_REPLY_ARRAY || !read_view(view, &out->groups[i]))
-            return false;
-    }
-    return true;
-}
-
-static bool read_group_states(const redisReply *r, struct reply_parts *out)
-{
-    struct store_reply *reply = &out->reply;
-
-    reply->group = &out->group;
-    out->group.accepted = count_at(r, 2);
-    reply->last_id = text_at(r, 3);
-    reply->data = text_at(r, 4);
-    reply->data_len = reply->data ? (size_t)r->element[4]->len : 0;
-    return read_group_state(r, &out->group) && reply->last_id && reply->data && reply->data_len % STORE_CELL_BYTES == 0;
 }
 
 /* id and record alternate from element `from` on; of one that has expired there is no record. */
@@ -381,44 +295,6 @@ static bool read_records(const redisReply *r, size_t from, struct reply_parts *o
     out->reply.records = out->records;
     out->reply.record_count = count;
     return true;
-}
-
-static bool read_ends(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.group = &out->group;
-    out->reply.position = count_at(r, 2);
-    return r->elements % 2 && out->reply.position >= 0 && read_group_state(r, &out->group) && read_records(r, 3, out);
-}
-
-static bool read_end(const redisReply *r, struct reply_parts *member, struct store_end *end)
-{
-    if (r->type != REDIS_REPLY_ARRAY || (r->elements != 2 && r->elements != 5) || !text_at(r, 0))
-        return false;
-    if (r->elements == 2) {
-        *end = (struct store_end){.id = text_at(r, 0), .position = count_at(r, 1), .is_replaced = true};
-        return true;
-    }
-    if (r->element[1]->type == REDIS_REPLY_NIL)
-        member->reply.answer = STORE_GONE;
-    else if (!read_job(text_at(r, 0), r, member))
-        return false;
-    *end = (struct store_end){text_at(r, 0), count_at(r, 3), integer_at(r, 4) == 1, false, member->reply, 0};
-    return true;
-}
-
-static bool read_group_results(const redisReply *r, struct reply_parts *out)
-{
-    size_t count = r->elements < 3 ? 0 : r->elements - 3;
-
-    out->reply.group = &out->group;
-    out->reply.has_forgotten = integer_at(r, 2) == 1;
-    out->reply.ends = out->ends = xcalloc(count, sizeof *out->ends);
-    out->members = xcalloc(count, sizeof *out->members);
-    out->reply.end_count = count;
-    for (size_t i = 0; i < count; i++)
-        if (!read_end(r->element[3 + i], &out->members[i], &out->ends[i]))
-            return false;
-    return read_group_state(r, &out->group);
 }
 
 static bool read_list(const redisReply *r, struct reply_parts *out)
@@ -592,6 +468,205 @@ static bool read_has_more(const redisReply *r, struct reply_parts *out)
     return true;
 }
 
+/* ---- answers with named fields ---- */
+
+struct field {
+    const char *name; /* NULL ends a table */
+    size_t      at;
+    bool (*read)(const redisReply *value, void *to);
+};
+
+/* Names and values alternate. A value that is false in Lua arrives as nil, and counts as absent. */
+static bool read_fields(const redisReply *r, const struct field *table, void *to)
+{
+    if (r->type != REDIS_REPLY_ARRAY || r->elements % 2)
+        return false;
+    for (size_t i = 0; i < r->elements; i += 2) {
+        const redisReply   *value = r->element[i + 1];
+        const char         *name = text_at(r, i);
+        const struct field *f = table;
+
+        while (name && f->name && strcmp(f->name, name) != 0)
+            f++;
+        if (!name || !f->name || (value->type != REDIS_REPLY_NIL && !f->read(value, (char *)to + f->at)))
+            return false;
+    }
+    return true;
+}
+
+/* Lua has a number as an integer, and a hash as text. */
+static bool as_number(const redisReply *r, void *to)
+{
+    *(int64_t *)to = r->type == REDIS_REPLY_STRING ? strtoll(r->str, NULL, 10) : r->integer;
+    return r->type == REDIS_REPLY_STRING || r->type == REDIS_REPLY_INTEGER;
+}
+
+static bool as_flag(const redisReply *r, void *to)
+{
+    *(bool *)to = r->integer != 0;
+    return r->type == REDIS_REPLY_INTEGER;
+}
+
+static bool as_text(const redisReply *r, void *to)
+{
+    *(const char **)to = r->str;
+    return r->type == REDIS_REPLY_STRING;
+}
+
+/* A row for a member of one of these three types. */
+#define PLAIN(name, type, member)                                                                                      \
+    {name, offsetof(type, member), _Generic((type){}.member, int64_t: as_number, bool: as_flag, const char *: as_text)}
+#define OF_GROUP(member) PLAIN(#member, struct store_group, member)
+#define OF_PARTS(member) PLAIN(#member, struct reply_parts, member)
+#define OF_REPLY(member) PLAIN(#member, struct reply_parts, reply.member)
+
+static bool as_group_state(const redisReply *r, void *to)
+{
+    static const char *const names[] = {[GROUP_OPEN] = "open", [GROUP_CLOSED] = "closed", [GROUP_ENDED] = "ended"};
+    struct store_group      *group = to;
+
+    for (size_t i = 0; r->type == REDIS_REPLY_STRING && i < sizeof names / sizeof *names; i++)
+        if (strcmp(r->str, names[i]) == 0) {
+            group->state = (int)i;
+            return true;
+        }
+    return false;
+}
+
+/* groups.view, or a part of it. */
+static const struct field group_fields[] = {
+    {"state", 0, as_group_state},
+    PLAIN("pending", struct store_group, jobs[JOB_PENDING]),
+    PLAIN("in-progress", struct store_group, jobs[JOB_IN_PROGRESS]),
+    PLAIN("retrying", struct store_group, jobs[JOB_RETRYING]),
+    PLAIN("completed", struct store_group, jobs[JOB_COMPLETED]),
+    PLAIN("failed", struct store_group, jobs[JOB_FAILED]),
+    PLAIN("cancelled", struct store_group, jobs[JOB_CANCELLED]),
+    OF_GROUP(id),
+    OF_GROUP(name),
+    OF_GROUP(sender),
+    OF_GROUP(description),
+    OF_GROUP(size),
+    OF_GROUP(retain_ms),
+    OF_GROUP(raised),
+    OF_GROUP(grown),
+    OF_GROUP(peaks),
+    OF_GROUP(created_ms),
+    OF_GROUP(accepted),
+    OF_GROUP(ends),
+    OF_GROUP(on_fail),
+    OF_GROUP(is_stopped),
+    OF_GROUP(is_incomplete),
+    OF_GROUP(began_ms),
+    OF_GROUP(finished_ms),
+    OF_GROUP(cpu_ms),
+    OF_GROUP(errors),
+    OF_GROUP(callback),
+    OF_GROUP(called),
+    OF_GROUP(unfetched_ms),
+    OF_GROUP(evicted),
+    {},
+};
+
+/* The next functions fill a struct reply_parts. */
+
+static bool as_data(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.data = r->str;
+    out->reply.data_len = r->len;
+    return r->type == REDIS_REPLY_STRING;
+}
+
+static bool as_record(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.record = &out->record;
+    return read_record(out->subject, r, &out->record);
+}
+
+static bool as_records(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_records(r, 0, to); }
+
+static bool as_fences(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_fences(r, to); }
+
+static bool as_names(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_names(r, 0, to); }
+
+static bool as_group(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.group = &out->group;
+    return read_fields(r, group_fields, &out->group);
+}
+
+static bool as_groups(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.groups = out->groups = xcalloc(r->elements, sizeof *out->groups);
+    out->reply.group_count = r->elements;
+    for (size_t i = 0; i < r->elements; i++)
+        if (!read_fields(r->element[i], group_fields, &out->groups[i]))
+            return false;
+    return r->type == REDIS_REPLY_ARRAY;
+}
+
+static const struct field end_fields[] = {
+    {"record", 0, as_record},
+    {"data", 0, as_data},
+    {"fences", 0, as_fences},
+    OF_REPLY(position),
+    OF_PARTS(has_output),
+    OF_PARTS(is_replaced),
+    {},
+};
+
+/* A member's id and the fields of its end alternate. */
+static bool as_ends(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+    size_t              count = r->elements / 2;
+
+    out->reply.ends = out->ends = xcalloc(count, sizeof *out->ends);
+    out->members = xcalloc(count, sizeof *out->members);
+    out->reply.end_count = count;
+    for (size_t i = 0; i < count; i++) {
+        struct reply_parts *m = &out->members[i];
+
+        m->subject = text_at(r, 2 * i);
+        if (!m->subject || !read_fields(r->element[2 * i + 1], end_fields, m))
+            return false;
+        m->reply.answer = m->reply.record || m->is_replaced ? STORE_OK : STORE_GONE;
+        out->ends[i] = (struct store_end){m->subject, m->reply.position, m->has_output, m->is_replaced, m->reply, 0};
+    }
+    return r->type == REDIS_REPLY_ARRAY;
+}
+
+/* A field has the name of its member of struct store_reply. `names` are items that have only an id. */
+static const struct field reply_fields[] = {
+    {"data", 0, as_data},
+    {"record", 0, as_record},
+    {"records", 0, as_records},
+    {"fences", 0, as_fences},
+    {"names", 0, as_names},
+    {"group", 0, as_group},
+    {"groups", 0, as_groups},
+    {"ends", 0, as_ends},
+    OF_REPLY(has_more),
+    OF_REPLY(position),
+    OF_REPLY(last_id),
+    OF_REPLY(has_forgotten),
+    OF_REPLY(must_wait),
+    {},
+};
+
+static bool read_named(const redisReply *r, struct reply_parts *out)
+{
+    return r->elements == 2 && read_fields(r->element[1], reply_fields, out);
+}
+
 static bool (*const readers[SCRIPT_COUNT])(const redisReply *r, struct reply_parts *out) = {
 #define SCRIPT(name, reader, ...) [SCRIPT_##name] = reader,
 #include "common/store/scripts.def"
@@ -603,6 +678,8 @@ static bool read_rest(const struct call *c, const redisReply *r, struct reply_pa
 {
     struct store_reply *reply = &out->reply;
 
+    if (readers[c->script] == read_named)
+        return read_named(r, out);
     switch (reply->answer) {
     case STORE_RUN:
     case STORE_MINE:

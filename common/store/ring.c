@@ -209,7 +209,7 @@ static void keep_group_close(struct store *s, const struct call *c, const struct
     if (parts->reply.answer != STORE_OK)
         return;
     replay = call_again(s, c);
-    call_text(replay, s->epoch_text);
+    call_body(replay, "made", s->epoch_text, strlen(s->epoch_text));
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }

@@ -120,6 +120,7 @@ struct store_reply {
     bool        must_run_alone;  /* LATER: claim again with the lease's is_alone */
     bool        is_other_tiling; /* split: the job already has another tiling */
     bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */
+    bool        must_wait;       /* group_order: the next members are not known yet */
     bool        has_no_output;   /* output_read: the job's worker sends no output */
     int64_t     now_ms;          /* the store's clock */
     int64_t     paused_ms;       /* since when the kind is paused; 0: it is not */

@@ -186,8 +186,8 @@ void store_group_discard(struct store *s, const char *id, const struct store_dis
 
 #define STORE_CURSOR_BYTES 96 /* of the next two calls, with the NUL */
 
-/* Up to count ended members in submit order, expired ones included (group_order.lua). Answers OK with items: how the
- * list continues and the next cursor, then the members. REFUSED: the cursor is not a member. */
+/* Up to count ended members in submit order, expired ones included (group_order.lua). Answers OK with items (id),
+ * last_id (the next cursor), has_more and must_wait. REFUSED: the cursor is not a member. */
 void store_group_order(struct store *s, const char *id, const char *cursor, int64_t count, bool follow, store_fn *fn,
                        void *ctx);
 

@@ -63,7 +63,7 @@ def test_group_members_change_state_together_and_count_once(store, order):
         store.audit()
     view = store.view(one)
     assert (view["state"], view["accepted"], view["completed"]) == ("ended", 2, 2)
-    assert 0 < view["began"] <= view["finished"]
+    assert 0 < view["began_ms"] <= view["finished_ms"]
     assert store.ends(one)[2] == [jobs[0].id, jobs[2].id] and store.ends(other)[2] == [jobs[1].id]
     assert store.ttl("idem:a") > YOUNG and store.stats()["jobs"]["completed"] == 4
 
@@ -109,7 +109,7 @@ def test_a_resubmitted_member_keeps_its_place_in_the_group(store):
     first.created += 2
     store.create(first)
     Bundle(store, first).finish()
-    assert store.call("group_order", group, "", 10, 0)[3::2] == [first.id, second.id]
+    assert store.ask("group_order", id=group, cursor="", limit=10).names == [first.id, second.id]
 
 
 def test_a_forgotten_job_completes_after_a_resubmit(store):

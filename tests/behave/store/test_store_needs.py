@@ -259,15 +259,12 @@ def test_expired_members_keep_their_places_among_many(store):
         store.r.zrem(index, *(job.id for job in members[:590]))
 
     def read(cursor):
-        found, how = [], "more"
-        while how == "more":
-            _, how, cursor, *rest = store.call("group_order", group, cursor, 32, 0)
-            found += rest[::2]
-        return found
+        page = store.ask("group_order", id=group, cursor=cursor, limit=32)
+        return page.names + (read(page.last_id) if page.has_more else [])
 
     ids = [job.id for job in members]
     assert read("") == ids and read(ids[5]) == ids[6:]
-    cells = store.call("group_states", group, "ends", 0, 2000)[4]
+    cells = store.ask("group_states", id=group, cursor=0, count=2000).data
     assert [cell[13:49] for cell in sorted(cells[at:at + 50] for at in range(0, len(cells), 50))] == ids
 
 

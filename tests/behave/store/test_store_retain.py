@@ -6,7 +6,7 @@ import uuid
 
 import pytest
 
-from store_scripts import (DAY, KEPT_MAX, complete, make_pending, new_set_id, run_tasks,  # noqa: F401  (fixtures)
+from store_scripts import (DAY, KEPT_MAX, complete, make_pending, run_tasks,  # noqa: F401  (fixtures)
                            server, store)
 
 # ruff: noqa: F811  (the fixtures are imported)
@@ -15,9 +15,7 @@ WEEK = 7 * DAY
 
 
 def make_group(store, name="", size=0, retain=WEEK):
-    group = new_set_id(store)
-    assert store.call("group_make", group, name, DAY, "", 0, "", "", "", "", size, retain)[0] == "ok"
-    return group
+    return store.make_set(name, size=size, retain=retain)
 
 
 def days_left(store, *keys):

@@ -85,7 +85,7 @@ def test_an_end_that_may_not_be_told_is_whole_all_the_same(store):
     user = Store(user_of(store, "~*", "&*", "+@all"))
     name = user.make_set()
     job = make_pending(user, group=name)
-    assert user.call("get", job.id, 1, 0)[0] == "ok" and user.view(name, watch=1)["in-progress"] == 0
+    assert user.call("get", job.id, 1, 0)[0] == "ok" and user.view(name, watch=True)["in-progress"] == 0
     lease = user.leased(job)
     store.r.execute_command("ACL", "SETUSER", "mill", "resetchannels")
     assert user.finish(lease) == "ok"

@@ -34,7 +34,7 @@ def fail_for_good(store, job):
 def test_a_set_is_made_once_and_knows_its_name(store, name):
     first = store.view(name)
     assert (first["state"], first["name"], first["accepted"], first["ends"]) == ("open", "leaves", 0, 0)
-    assert abs(first["created"] - store.now()) < 10_000
+    assert abs(first["created_ms"] - store.now()) < 10_000
     store.make_set("leaves", name)
     assert store.view(name) == first
 
@@ -191,7 +191,7 @@ def test_ends_name_an_expired_record_and_show_the_others(store, name):
     for job in jobs:
         store.finish(store.leased(job))
     store.r.delete(f"job:{jobs[0].id}")
-    *_, first, nothing, second, record = store.call("group_ends", name, DAY, 0, 10, 0)
+    first, nothing, second, record = store.ask("group_ends", id=name, retention=DAY, after=0, limit=10).records
     assert (first, nothing, second) == (jobs[0].id, None, jobs[1].id)
     assert dict(zip(record[::2], record[1::2]))["state"] == "completed"
 
@@ -202,9 +202,9 @@ def test_one_notice_for_who_waits_however_many_end(store, name):
     assert heard.get_message(timeout=5) is None
     jobs = [make_pending(store, group=name) for _ in range(4)]
     store.finish(store.leased(jobs[0]))
-    store.ends(name, 0, watch=1)                # there is one: nothing to wait for
+    store.ends(name, 0, watch=True)                # there is one: nothing to wait for
     store.finish(store.leased(jobs[1]))
-    store.ends(name, 2, watch=1)
+    store.ends(name, 2, watch=True)
     for job in jobs[2:]:
         store.finish(store.leased(job))
     store.r.publish("millrace:group", "mark")
@@ -217,7 +217,7 @@ def test_who_waits_for_the_end_of_all_hears_of_that_alone(store, name):
     heard.subscribe("millrace:group")
     assert heard.get_message(timeout=5) is None
     jobs = [make_pending(store, group=name) for _ in range(2)]
-    store.view(name, watch=1)
+    store.view(name, watch=True)
     store.finish(store.leased(jobs[0]))
     store.close_set(name)
     store.r.publish("millrace:group", "mark")
@@ -234,12 +234,12 @@ def test_notices_have_results_only_while_nobody_needs_the_plain_one(store, name,
     if case == "last":
         store.close_set(name)
     if case == "long poll before":
-        store.ends(name, watch=1)
-    store.call("group_results", name, DAY, 0, 32, 1)
+        store.ends(name, watch=True)
+    store.ask("group_results", id=name, retention=DAY, after=0, limit=32, watch=True)
     if store.r.hget(f"set:{name}", "watch") != b"1":
         store.r.hincrby(f"set:{name}", "watch", -DAY if case == "stream gone" else DAY)
     if case == "long poll after":
-        store.ends(name, watch=1)
+        store.ends(name, watch=True)
     with store.r.pubsub(ignore_subscribe_messages=True) as heard:
         for channel in ("millrace:group", "millrace:ended"):
             heard.subscribe(channel)
@@ -267,7 +267,7 @@ def test_a_close_tells_who_waits(store, name):
     heard = store.r.pubsub(ignore_subscribe_messages=True)
     heard.subscribe("millrace:group")
     assert heard.get_message(timeout=5) is None
-    store.ends(name, 0, watch=1)
+    store.ends(name, 0, watch=True)
     store.close_set(name)
     assert heard.get_message(timeout=5)["data"] == name.encode()
     heard.close()
@@ -287,8 +287,7 @@ def test_a_cancel_goes_in_batches(store, name):
 
 @pytest.mark.parametrize("is_deleted", [True, False], ids=["by a client", "by on_fail"])
 def test_a_member_that_is_accepted_after_the_cancel_is_cancelled_without_a_claim(store, is_deleted):
-    name = new_set_id(store)
-    store.call("group_make", name, "", DAY, "", 0 if is_deleted else 1)
+    name = store.make_set(on_fail=0 if is_deleted else 1)
     retried, late = make_pending(store, group=name), Job(store, group=name)
     store.create(late)
     fail_for_good(store, retried)
@@ -361,7 +360,7 @@ def test_a_submit_keeps_the_set_that_it_is_on_its_way_to(store, name):
 def test_a_member_makes_its_set_again(store, name):
     job = make_pending(store, group=name)
     store.lose_all()
-    assert store.call("group_get", name, DAY, 0) == "gone"
+    assert store.view(name) == "gone"
     lease = store.leased(job)
     view = store.view(name)
     assert (view["state"], view["accepted"], view["in-progress"]) == ("open", 1, 1)
@@ -442,7 +441,7 @@ def test_a_close_and_a_cancel_outlive_a_loss_by_their_replay(store, name):
     other = make_pending(store, group=store.make_set())
     epoch = store.epoch
     store.lose_all()
-    assert store.close_set(other.group, 0, epoch)["state"] == "ended"
+    assert store.close_set(other.group, made=epoch)["state"] == "ended"
     lease = store.leased(other)
     assert store.view(other.group)["state"] == "closed"
     store.finish(lease)
@@ -486,7 +485,7 @@ def test_of_a_member_that_has_expired_a_mark_is_no_record(store, name):
     store.r.delete(f"job:{job.id}")
     store.new_epoch()
     assert store.call("pulled", KIND, 1, "", DAY, job.id, "x") == "ok"
-    assert store.call("group_ends", name, DAY, 0, 10, 0)[3:] == [job.id, None]
+    assert store.ask("group_ends", id=name, retention=DAY, after=0, limit=10).records == [job.id, None]
     store.r.delete(f"job:{job.id}")
 
 
@@ -502,17 +501,16 @@ def test_errors_are_those_of_members_that_are_failed_now(store, name):
     assert store.view(name)["errors"] == [{"code": "io", "count": 1}]
     assert store.call("retry", second.id)[0] == "ok"
     view = store.view(name)
-    assert view["errors"] == [] and 0 < view["began"] <= view["finished"]
+    assert view["errors"] == [] and 0 < view["began_ms"] <= view["finished_ms"]
 
 
 def test_a_set_is_stopped_once_by_its_failed_members(store):
-    name = new_set_id(store)
-    store.call("group_make", name, "", DAY, "", 2)
+    name = store.make_set(on_fail=2)
     jobs = [make_pending(store, group=name) for _ in range(4)]
     fail_for_good(store, jobs[0])
-    assert store.view(name)["stopped"] == 0 and store.view(name)["state"] == "open"
+    assert not store.view(name)["is_stopped"] and store.view(name)["state"] == "open"
     fail_for_good(store, jobs[1])
-    assert store.view(name)["stopped"] == 1 and store.view(name)["state"] == "closed"
+    assert store.view(name)["is_stopped"] and store.view(name)["state"] == "closed"
     assert store.call("tasks", DAY, 0)[:2] == ["ok", 0]
     assert counts(store, name) == {"failed": 2, "cancelled": 2} and store.view(name)["state"] == "ended"
     assert store.call("retry", jobs[0].id)[0] == "ok"  # a person may have it run all the same
@@ -523,8 +521,7 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
 @pytest.mark.parametrize("is_deleted", [False, True])
 def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(store, is_deleted):
     """More of them than a step looks at, before and after those that have to go."""
-    name = new_set_id(store)
-    store.call("group_make", name, "", DAY, "", 110)
+    name = store.make_set(on_fail=110)
     jobs = [make_pending(store, group=name) for _ in range(115)]
     for job in jobs[:110]:
         fail_for_good(store, job)
@@ -555,4 +552,4 @@ def test_a_member_from_a_gateway_whose_clock_is_late_is_not_missing_in_the_order
     store.create(job)
     store.accept(job)
     store.cancel(job)
-    assert store.call("group_order", name, "", 10, 0)[3::2] == [job.id]
+    assert store.ask("group_order", id=name, cursor="", limit=10).names == [job.id]

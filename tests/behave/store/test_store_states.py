@@ -6,16 +6,16 @@ import uuid
 import pytest
 
 from store_scripts import (  # noqa: F401  (some are fixtures)
-    CHECK, DAY, Group, finish_member, make_pending, server, store)
+    CHECK, DAY, Group, by_name, finish_member, make_pending, server, store)
 
 
 def listed(store, limit=100):
     """Returns the ids of all groups, newest first, read in pages of `limit`."""
     found, score, last, has_more = [], 0, "", 1
     while has_more:
-        word, has_more, score, last, *rest = store.call("group_list", limit, score, last)
-        assert word == "ok"
-        found += rest[::2]
+        page = store.ask("group_list", limit=limit, position=score, last_id=last)
+        has_more, score, last = page.has_more, page.position, page.last_id
+        found += [by_name(group)["id"] for group in page.groups]
     return found
 
 
@@ -27,11 +27,11 @@ def fail(store, job):
 
 def test_groups_are_listed_newest_first(store):
     made = [store.make_set(f"set {number}") for number in range(7)]
-    expected = [group for _, group in sorted(((store.view(group)["created"], group) for group in made), reverse=True)]
+    expected = sorted(made, key=lambda group: (store.view(group)["created_ms"], group), reverse=True)
     for limit in (1, 2, 3, 7, 100):
         assert listed(store, limit) == expected
-    _, has_more, _, _, group, view = store.call("group_list", 1, 0, "")
-    assert has_more == 1 and store._view(view) == store.view(group)
+    page = store.ask("group_list", limit=1, position=0, last_id="")
+    assert page.has_more and list(map(store._view, page.groups)) == [store.view(expected[0])]
 
 
 def test_groups_of_the_same_millisecond_are_all_listed_across_pages(store):
@@ -85,13 +85,14 @@ def test_a_group_of_an_older_release_is_listed_after_its_next_use(store, how):
 def states(store, group, count=1000):
     """Returns the latest state of each member."""
     letters = {}
-    for part in ("live", "ends"):
+    for live in True, False:
         cursor = "0"
         while cursor:
-            word, _, accepted, cursor, text = store.call("group_states", group, part, cursor, count)
-            assert word == "ok" and len(text) % 50 == 0
+            page = store.ask("group_states", id=group, live=live, cursor=cursor, count=count)
+            cursor, text = page.last_id, page.data
+            assert len(text) % 50 == 0
             letters.update({text[at + 13:at + 49]: text[at + 49] for at in range(0, len(text), 50)})
-    assert int(accepted) == len(letters)
+    assert int(by_name(page.group)["accepted"]) == len(letters)
     return letters
 
 
@@ -129,7 +130,7 @@ def test_group_states_of_many_members_come_in_pages(store):
 
 
 def test_group_states_of_an_unknown_group_are_gone(store):
-    assert store.call("group_states", str(uuid.uuid4()), "live", "0", 10) == "gone"
+    assert store.ask("group_states", id=uuid.uuid4(), live=True, cursor=0, count=10) == "gone"
 
 
 def tiles(store, parent, first=0, last=0):

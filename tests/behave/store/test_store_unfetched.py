@@ -6,7 +6,7 @@ import json
 import pytest
 import store_scripts
 from harness import eventually
-from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, new_set_id, run_tasks
+from store_scripts import DAY, KEPT_MAX, LONG, complete, make_pending, run_tasks
 from store_scripts import server, store  # noqa: F401 - fixtures
 
 # ruff: noqa: F811  (the fixtures are imported)
@@ -26,9 +26,7 @@ def trim(store, kept_max=KEPT_MAX, is_short=0):
 
 
 def make_group(store, name="fits", retain=-1):
-    group = new_set_id(store)
-    assert store.call("group_make", group, name, DAY, "", 0, "", "", "", "", 1, retain)[0] == "ok"
-    return group
+    return store.make_set(name, size=1, retain=retain)
 
 
 def done(store, is_blob=False, **more):

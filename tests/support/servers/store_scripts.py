@@ -12,6 +12,7 @@ import json
 import pathlib
 import re
 import socket
+import struct
 import subprocess
 import time
 import uuid
@@ -63,6 +64,37 @@ def function_of(script, *variant):
 
 def run_script(client, script, *arguments):
     return client.execute_command("FCALL", function_of(script), 0, *arguments)
+
+
+def pack(value):
+    """As common/store/request.c does it."""
+    if value is None or isinstance(value, bool):
+        return {None: b"\xc0", False: b"\xc2", True: b"\xc3"}[value]
+    if isinstance(value, dict):
+        return struct.pack(">BI", 0xdf, len(value)) + b"".join(pack(part) for pair in value.items() for part in pair)
+    if isinstance(value, (list, tuple)):
+        return struct.pack(">BI", 0xdd, len(value)) + b"".join(map(pack, value))
+    text = value if isinstance(value, bytes) else str(value).encode()
+    return struct.pack(">BI", 0xdb, len(text)) + text
+
+
+def by_name(pairs):
+    return dict(zip(pairs[::2], pairs[1::2]))
+
+
+class Answer(str):
+    """The word of a script's answer, with its fields as attributes. A flag is 1 or None."""
+
+    def __new__(cls, reply):
+        word, fields = decoded(reply if isinstance(reply, list) else [reply, []])
+        answer = super().__new__(cls, word)
+        vars(answer).update(by_name(fields))
+        return answer
+
+
+def ask(client, script, /, **request):
+    """Calls a script in the server's epoch."""
+    return Answer(run_script(client, script, client.get("epoch"), pack(request)))
 
 
 def refusing(client, error):
@@ -179,6 +211,9 @@ class Store:
 
     def call(self, name, *arguments, epoch=None):
         return decoded(run_script(self.r, name, epoch or self.epoch, *arguments))
+
+    def ask(self, script, /, **request):
+        return Answer(run_script(self.r, script, self.epoch, pack(request)))
 
     def now(self):
         seconds, micros = self.r.time()
@@ -311,30 +346,31 @@ class Store:
 
     # -- sets
 
-    def make_set(self, name="", id=None):
+    def make_set(self, name="", id=None, **more):
         id = id or new_set_id(self)
-        assert self.call("group_make", id, name, DAY)[0] == "ok"
+        texts = dict.fromkeys(("callback", "idem", "digest", "sender", "description"), "")
+        numbers = dict.fromkeys(("on_fail", "size", "retain"), 0)
+        assert self.ask("group_make", id=id, name=name, retention=DAY, **texts | numbers | more) == "ok"
         return id
 
     @staticmethod
-    def _view(answer):
-        names = ("state", "name", "created", "accepted", *STATES, "ends", "callback", "called", "on_fail", "stopped",
-                 "began", "finished", "cpu", "errors")
-        texts = ("state", "name", "callback", "called")
-        return {name: value if name in texts else json.loads(value) if name == "errors" else int(value)
-                for name, value in zip(names, answer[1:])} if answer[0] == "ok" else answer
+    def _view(fields):
+        group = by_name(fields)
+        numbers = ("accepted", *STATES, "ends", "on_fail", "created_ms", "began_ms", "finished_ms", "cpu_ms")
+        return group | {name: int(group[name]) for name in numbers} | {"errors": json.loads(group["errors"])}
 
-    def view(self, name, watch=0):
-        return self._view(self.call("group_get", name, DAY, watch))
+    def view(self, name, watch=False):
+        answer = self.ask("group_get", id=name, retention=DAY, watch=watch)
+        return self._view(answer.group) if answer == "ok" else answer
 
-    def close_set(self, name, count=0, *made):
-        return self._view(self.call("group_close", name, DAY, count, *made))
+    def close_set(self, name, cancel=None, made=None):
+        answer = self.ask("group_close", id=name, retention=DAY, cancel=cancel, made=made)
+        return self._view(answer.group) if answer == "ok" else answer
 
-    def ends(self, name, after=0, limit=100, watch=0):
+    def ends(self, name, after=0, limit=100, watch=False):
         """State, next position, ids."""
-        word, state, position, *rest = self.call("group_ends", name, DAY, after, limit, watch)
-        assert word == "ok"
-        return state, int(position), rest[::2]
+        answer = self.ask("group_ends", id=name, retention=DAY, after=after, limit=limit, watch=watch)
+        return by_name(answer.group)["state"], int(answer.position), answer.records[::2]
 
 
 def new_set_id(store):

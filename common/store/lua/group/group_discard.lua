@@ -1,18 +1,20 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- group_discard(epoch, group, sender, fetched_max, id, ..): discard.lua for members of a group; returns ok or gone.
--- Skips a job that is not a completed member, or not of `sender` unless that is ''. fetched_max '': remove the results.
-local group, sender, fetched_max = ARGV[2], ARGV[3], tonumber(ARGV[4])
-if call('HEXISTS', 'set:' .. group, 'created') == 0 then
+-- group_discard{id, jobs[, sender, fetched_max]}: discard.lua for members of a group; returns ok or gone. Skips a job
+-- that is not a completed member, or is another sender's.
+local fetched_max = tonumber(request.fetched_max)
+if call('HEXISTS', 'set:' .. request.id, 'created') == 0 then
     return 'gone'
 end
-for i = 5, #ARGV do
-    local r = call('HMGET', 'job:' .. ARGV[i], 'state', 'group', 'sender', 'fetched', 'spare', 'written', 'files')
-    if r[1] == 'completed' and r[2] == group and (sender == '' or r[3] == sender) and (r[7] or not r[4]) and not r[6] then
+for _, id in ipairs(request.jobs) do
+    local state, group, sender, removed_at, marked_at, written, files =
+        unpack(call('HMGET', 'job:' .. id, 'state', 'group', 'sender', 'fetched', 'spare', 'written', 'files'))
+    local is_meant = state == 'completed' and group == request.id and sender == (request.sender or sender)
+    if is_meant and (files or not removed_at) and not written then
         if not fetched_max then
-            fetched.discard(ARGV[i])
-        elseif not r[5] then
-            fetched.mark(ARGV[i], fetched_max)
+            fetched.discard(id)
+        elseif not marked_at then
+            fetched.mark(id, fetched_max)
         end
     end
 end

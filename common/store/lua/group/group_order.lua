@@ -1,15 +1,15 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- group_order(epoch, group, cursor, limit, follow): up to `limit` ended members in the order of their submits,
--- including those whose records have expired. cursor: '' at first, the id of a member to start after, or that of the
--- last answer. follow 1: skip no member; so nothing is returned while the group can grow, or after a live member.
--- Returns ok; `more`, `wait` (call again later) or `over`; the next cursor, which is still an id until that is found;
--- then id and '' of each member. gone: no such group. refused: no such member.
+-- group_order{id, cursor, limit, follow}: up to `limit` ended members in the order of their submits, including those
+-- whose records have expired. cursor: '' at first, the id of a member to start after, or that of the last answer.
+-- follow: skip no member; so nothing is returned while the group can grow, or after a live member.
+-- Returns ok{names: the members; has_more; must_wait: call again later; last_id: the next cursor, which is still an id
+-- until that is found}. gone: no such group. refused: no such member.
 --
 -- Only the stream of ends has the expired members, so it is first copied to a sorted set, one step in each call. The
 -- entry `position` there has the last end copied, negated so that it sorts before all members.
 local SORT_STEP, ORDER_MS = 1000, 600000
-local group, cursor, limit, is_following = ARGV[2], ARGV[3], tonumber(ARGV[4]), ARGV[5] == '1'
+local group, cursor, limit, is_following = request.id, request.cursor, tonumber(request.limit), request.follow
 local order = 'set-ends:' .. group .. ':order'
 if not groups.state(group) then
     return 'gone'
@@ -33,7 +33,7 @@ local function sort_ends()
 end
 
 if not sort_ends() then
-    return {'ok', 'more', cursor}
+    return {'ok', names = {}, has_more = true, last_id = cursor}
 end
 if #cursor == 36 then
     local score = call('HGET', 'job:' .. cursor, 'group') == group and call('ZSCORE', 'jobs', cursor) or
@@ -44,23 +44,21 @@ if #cursor == 36 then
     cursor = score .. ' ' .. cursor .. ' 0'
 end
 if is_following and groups.can_grow(group) then
-    return {'ok', 'wait', cursor}
+    return {'ok', names = {}, has_more = true, must_wait = true, last_id = cursor}
 end
-local answer = {'ok', 'more', ''}
-local is_over
-answer[3], is_over = groups.walk(group, cursor, function(id, state)
-    if #answer >= 3 + 2 * limit then
+local names, must_wait = {}, false
+local next_cursor, is_over = groups.walk(group, cursor, function(id, state)
+    if #names >= limit then
         return false
     elseif is_end(state) or state == 'expired' then
-        answer[#answer + 1], answer[#answer + 2] = id, ''
+        names[#names + 1] = id
     elseif is_following then
-        answer[2] = 'wait'
+        must_wait = true
         return false
     end
     return true
 end, order)
 if is_over then
-    answer[2] = 'over'
     call('DEL', order) -- another reader will rebuild it
 end
-return answer
+return {'ok', names = names, has_more = not is_over, must_wait = must_wait and not is_over, last_id = next_cursor}

@@ -393,11 +393,9 @@ function t.cancel_again(group)
     end
 end
 
--- Appends what clients see to `answer`: state, name, created, accepted, pending, in-progress, retrying, completed,
--- failed, cancelled, ends, callback, called, on-fail, stopped, began, finished, cpu, errors (JSON), incomplete,
--- id, sender, description, size, retain, raised, grown, peaks (JSON), ms for unfetched results, evicted.
+-- Returns what clients see, under the names of struct store_group.
 -- With `retention`, the call counts as a use of the group; lists pass nil.
-function t.view(group, answer, retention)
+function t.view(group, retention)
     local s, all, live = {}, call('HGETALL', 'set:' .. group), 'set-live:' .. group
     for i = 1, #all, 2 do
         s[all[i]] = all[i + 1]
@@ -405,18 +403,20 @@ function t.view(group, answer, retention)
     if retention then
         t.touch(group, retention)
     end
-    for _, value in ipairs({
-        t.state(group), s.name, s.created, s.accepted or '0', call('ZCOUNT', live, '-inf', '(' .. RUNNING),
-        call('ZCOUNT', live, RUNNING, '(' .. WAITING), call('ZCOUNT', live, WAITING, '+inf'), s.completed or '0',
-        s.failed or '0', s['cancelled-jobs'] or '0', call('XLEN', 'set-ends:' .. group), s.callback or '',
-        s.called or '', s['on-fail'] or '0', s.stopped or '0', s.began or '0', s.finished or '0', s.cpu or '0',
-        errors_of(s), t.is_incomplete(group) or '0', group, s.sender or '', s.description or '', s.size or '0',
-        s.retain or '0', s.raised or '0', s.grown or '0', peaks_of(s),
-        s.unfetched and unfetched.group_ms(group, s) or '0', s.evicted or '0',
-    }) do
-        answer[#answer + 1] = value
-    end
-    return answer
+    return {map = {
+        id = group, state = t.state(group), name = s.name or '', sender = s.sender or '',
+        description = s.description or '', size = s.size or '0', retain_ms = s.retain or '0',
+        callback = s.callback or '', called = s.called or '', on_fail = s['on-fail'] or '0',
+        is_stopped = s.stopped ~= nil, is_incomplete = (s.remade or s.incomplete) ~= nil,
+        created_ms = s.created, began_ms = s.began or '0', finished_ms = s.finished or '0',
+        accepted = s.accepted or '0', pending = call('ZCOUNT', live, '-inf', '(' .. RUNNING),
+        ['in-progress'] = call('ZCOUNT', live, RUNNING, '(' .. WAITING),
+        retrying = call('ZCOUNT', live, WAITING, '+inf'),
+        completed = s.completed or '0', failed = s.failed or '0', cancelled = s['cancelled-jobs'] or '0',
+        ends = call('XLEN', 'set-ends:' .. group), raised = s.raised or '0', grown = s.grown or '0',
+        cpu_ms = s.cpu or '0', errors = errors_of(s), peaks = peaks_of(s),
+        unfetched_ms = s.unfetched and unfetched.group_ms(group, s) or '0', evicted = s.evicted or '0',
+    }}
 end
 
 -- ---- a job or a group ----

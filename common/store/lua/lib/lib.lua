@@ -122,6 +122,24 @@ local scripts = {} -- by name; embed.cmake adds them
 -- The library outlives a call, so all state of one call is in this table: `epoch`, the time, and what modules cache.
 local this_call
 
+-- Gives a script its `request`: the map that follows the epoch, and after that pairs of a name and a large value.
+-- Turns its answer {word, name = value, ..} into a table that Redis can send.
+local function with_names(script)
+    return function(arguments)
+        local request = arguments[2] and cmsgpack.unpack(arguments[2])
+        for i = 3, #arguments, 2 do
+            request[arguments[i]] = arguments[i + 1]
+        end
+        local answer = script(request)
+        if type(answer) ~= 'table' then
+            return answer
+        end
+        local word = answer[1]
+        answer[1] = nil
+        return {word, {map = answer}}
+    end
+end
+
 -- Runs one call of a function.
 local function serve(name, arguments)
     this_call = {epoch = arguments[1]}

@@ -8,7 +8,7 @@ import uuid
 import pytest
 
 from harness import eventually, refused
-from store_scripts import run_script
+from store_scripts import ask
 from timing import BEFORE_LONGEST_WAIT, LONGEST_WAIT
 from group_calls import STATES, Group
 
@@ -183,8 +183,8 @@ def test_a_cancel_whose_gateway_has_died_is_ended_by_another(renewed_fleet):
     group = Group(fleet)
     jobs = [group.hash(bytes([n])) for n in range(250)]
     store = fleet.servers.store()
-    answer = run_script(store, "group_close", store.get("epoch"), group.id, 86_400_000, 20)
-    assert answer[0] == "ok" and group.jobs() == {"cancelled": 20, "pending": 230}
+    answer = ask(store, "group_close", id=group.id, retention=86_400_000, cancel=20)
+    assert answer == "ok" and group.jobs() == {"cancelled": 20, "pending": 230}
     assert group.view(wait=30)["state"] == "ended" and group.jobs() == {"cancelled": len(jobs)}
     assert not store.exists("works")
 
