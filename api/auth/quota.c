@@ -69,20 +69,18 @@ void quota_refuse(struct request *r, const struct denial *d)
     request_fail_why(r, &d->why);
 }
 
-/* answer: the store's text (lua/fleet/quota.lua), NULL if the call failed. index: of the request in the call. */
-static void report_rate(const struct quota *quota, struct request *r, const char *answer, int64_t index)
+/* index: of the request in the call. */
+static void report_rate(const struct quota *quota, struct request *r, const struct store_reply *reply, int64_t index)
 {
     struct denial d = {.limit = "rate", .max = quota->rate, .window_s = quota->window_s};
-    char         *at;
-    int64_t       allowed;
+    int64_t       allowed = reply->allowed;
 
-    if (!answer) {
+    if (reply->answer != STORE_OK) {
         request_release(r);
         return;
     }
-    allowed = strtoll(answer, &at, 10);
-    d.left = strtoll(at, &at, 10) + (index < allowed ? allowed - index - 1 : 0);
-    d.retry_s = d.left ? d.window_s : (strtoll(at, NULL, 10) - 1) / 1000 + 1;
+    d.left = reply->left + (index < allowed ? allowed - index - 1 : 0);
+    d.retry_s = d.left ? d.window_s : (reply->wait_ms - 1) / 1000 + 1;
     if (index < allowed) {
         add_headers(r, &d);
         request_release(r);
@@ -112,28 +110,27 @@ static void deny_bytes(const struct quota *quota, int64_t kept, struct denial *d
               kept, d->max);
 }
 
-static void report_need(const struct quota *quota, const struct waiter *w, const char *answer, size_t index)
+static void report_need(const struct quota *quota, const struct waiter *w, const struct store_reply *reply,
+                        size_t index)
 {
-    int64_t       seconds = 1 + w->need.bytes / RESENT_BYTES_PER_S, waiting, kept;
+    int64_t       seconds = 1 + w->need.bytes / RESENT_BYTES_PER_S;
     struct denial d = {.retry_s = seconds < RETRY_MAX_S ? seconds : RETRY_MAX_S};
-    char         *at, code;
+    char          code;
 
-    if (!answer) {
+    if (reply->answer != STORE_OK) {
         fault_set(&d.why, ERR_STORE_DOWN, "Redis does not answer; nothing was accepted");
         w->fn(w->ctx, &d);
         return;
     }
-    waiting = strtoll(answer, &at, 10);
-    kept = strtoll(at, &at, 10);
-    code = at[1 + index];
+    code = ((const char *)reply->data)[index];
     if (code == STORE_ADMITTED || code == STORE_NO_REPEAT) {
         w->fn(w->ctx, code == STORE_ADMITTED ? NULL : w->first);
         return;
     }
     if (code == STORE_OVER_WAITING)
-        deny_waiting(quota, waiting, &d);
+        deny_waiting(quota, reply->waiting, &d);
     else
-        deny_bytes(quota, kept, &d);
+        deny_bytes(quota, reply->kept_bytes, &d);
     if (w->first && !w->first->why.err)
         *w->first = d;
     w->fn(w->ctx, &d);
@@ -173,16 +170,15 @@ static void queue_free(struct queue *q)
 static void on_answer(void *ctx, const struct store_reply *reply)
 {
     struct queue *q = ctx;
-    const char   *answer = reply->answer == STORE_OK ? reply->data : NULL;
 
     q->all->is_idle = q->all->is_idle && q->is_rate;
     for (size_t i = 0; i < q->in_flight; i++) {
         struct waiter *w = q->first;
 
         if (q->is_rate)
-            report_rate(&q->quota, w->ctx, answer, (int64_t)i);
+            report_rate(&q->quota, w->ctx, reply, (int64_t)i);
         else
-            report_need(&q->quota, w, answer, i);
+            report_need(&q->quota, w, reply, i);
         q->first = w->next; /* after the callback, which may have added to the queue */
         free(w);
     }
@@ -273,7 +269,7 @@ static void on_polled(void *ctx, const struct store_reply *reply)
     struct quotas *q = ctx;
 
     ticker_done(&q->ticker);
-    q->is_idle = reply->answer == STORE_OK && !strcmp(reply->data, "0");
+    q->is_idle = reply->answer == STORE_OK && !reply->has_more;
 }
 
 /* Lets the store update its counts between admissions, and remove the entries of inactive senders. */

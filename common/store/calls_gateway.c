@@ -480,61 +480,37 @@ void store_pool_stats(struct store *s, enum stats_detail detail, const char *poo
 
 void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_demand, fn, ctx);
-
-    call_int(c, horizon_s);
-    call_text(c, kinds);
-    call_run(c);
+    CALL(s, demand, fn, ctx, ARG_INT("horizon", horizon_s), ARG_TEXT("queues", kinds));
 }
 
-void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_workers, fn, ctx)); }
+void store_workers(struct store *s, store_fn *fn, void *ctx) { CALL(s, workers, fn, ctx); }
 
 void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_drain_workers, fn, ctx);
-
-    call_text(c, ids);
-    call_run(c);
+    CALL(s, drain_workers, fn, ctx, ARG_TEXT("names", ids));
 }
 
 void store_job_owners(struct store *s, const char *worker, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_job_owners, fn, ctx);
-
-    call_text(c, worker);
-    call_run(c);
+    CALL(s, job_owners, fn, ctx, ARG_TEXT("worker", worker));
 }
 
 void store_history_append(struct store *s, bool wants_text, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_history_append, fn, ctx);
-
-    call_int(c, wants_text);
-    call_run(c);
+    CALL(s, history_append, fn, ctx, ARG_FLAG("wants_text", wants_text));
 }
 
 void store_job_events(struct store *s, const char *after, int count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_events, fn, ctx);
-
-    call_text(c, after);
-    call_int(c, count);
-    call_run(c);
+    CALL(s, events, fn, ctx, ARG_TEXT("after", after), ARG_INT("count", count));
 }
 
 void store_history(struct store *s, int step_s, int64_t ms, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_history, fn, ctx);
-
-    call_int(c, step_s);
-    call_int(c, ms);
-    call_run(c);
+    CALL(s, history, fn, ctx, ARG_INT("step", step_s), ARG_INT("ms", ms));
 }
 
 void store_history_times(struct store *s, int64_t ms, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_history_times, fn, ctx);
-
-    call_int(c, ms);
-    call_run(c);
+    CALL(s, history_times, fn, ctx, ARG_INT("ms", ms));
 }

@@ -27,11 +27,7 @@ void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx)
 
 void store_pause(struct store *s, const char *kind, bool is_paused, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_pause, fn, ctx);
-
-    call_text(c, kind);
-    call_int(c, is_paused);
-    call_run(c);
+    CALL(s, pause, fn, ctx, ARG_TEXT("kind", kind), ARG_FLAG("on", is_paused));
 }
 
 void store_callback_take(struct store *s, int64_t count, store_fn *fn, void *ctx)
@@ -65,10 +61,7 @@ void store_callback_pause(struct store *s, const char *receiver, int64_t pause_m
 
 void store_environments(struct store *s, const char *pool, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_environments, fn, ctx);
-
-    call_text(c, pool);
-    call_run(c);
+    CALL(s, environments, fn, ctx, ARG_TEXT("pool", pool));
 }
 
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx)

@@ -421,11 +421,7 @@ void store_unfit(struct store *s, const struct msg *m, const char *worker, const
 
 void store_offer(struct store *s, const char *worker, const char *offer, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_offer, fn, ctx);
-
-    call_text(c, worker);
-    call_text(c, offer);
-    call_run(c);
+    CALL(s, offer, fn, ctx, ARG_TEXT("worker", worker), ARG_TEXT("offer", offer));
 }
 
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
@@ -444,16 +440,10 @@ void store_beat(struct store *s, const char *worker, const char *json, const cha
 
 void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_idle_slots, fn, ctx);
-
-    call_text(c, kind);
-    call_run(c);
+    CALL(s, idle_slots, fn, ctx, ARG_TEXT("kind", kind));
 }
 
 void store_leave(struct store *s, const char *worker, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_leave, fn, ctx);
-
-    call_text(c, worker);
-    call_run(c);
+    CALL(s, leave, fn, ctx, ARG_TEXT("worker", worker));
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: Apache-2.0 */
 /* quota.h - counts what senders use of their limits. Each call answers OK or DOWN; lua/fleet/quota.lua describes
- * the text in reply->data. */
+ * the fields of the reply. */
 #ifndef MILLRACE_STORE_QUOTA_H
 #define MILLRACE_STORE_QUOTA_H
 

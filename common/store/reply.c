@@ -360,25 +360,6 @@ static bool read_reserved(const redisReply *r, struct reply_parts *out)
 
 static bool read_data(const redisReply *r, struct reply_parts *out) { return read_text(r, 1, &out->reply); }
 
-static bool read_interval(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.wait_ms = integer_at(r, 1);
-    return out->reply.wait_ms > 0 && read_text(r, 2, &out->reply);
-}
-
-static bool read_history(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.now_ms = integer_at(r, 1);
-    return read_text(r, 2, &out->reply);
-}
-
-static bool read_events(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.last_id = text_at(r, 1);
-    out->reply.has_more = integer_at(r, 2) == 1;
-    return out->reply.last_id && read_text(r, 3, &out->reply);
-}
-
 static bool read_bundle(const redisReply *r, struct reply_parts *out)
 {
     out->reply.fence = integer_at(r, 2);
@@ -414,18 +395,6 @@ static bool read_advice(const redisReply *r, struct reply_parts *out)
     out->reply.advice = (int)integer_at(r, 2);
     out->reply.detail = text_at(r, 3);
     return out->reply.wait_ms >= 0 && out->reply.advice >= 0;
-}
-
-static bool read_idle_slots(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.idle_slots = integer_at(r, 1);
-    return out->reply.idle_slots >= 0;
-}
-
-static bool read_paused(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.paused_ms = integer_at(r, 1);
-    return out->reply.paused_ms >= 0;
 }
 
 static bool read_output(const redisReply *r, struct reply_parts *out)
@@ -591,6 +560,8 @@ static bool as_records(const redisReply *r, void *to) { return r->type == REDIS_
 
 static bool as_fences(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_fences(r, to); }
 
+static bool as_items(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_items(r, 0, to); }
+
 static bool as_names(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_names(r, 0, to); }
 
 static bool as_group(const redisReply *r, void *to)
@@ -650,6 +621,7 @@ static const struct field reply_fields[] = {
     {"record", 0, as_record},
     {"records", 0, as_records},
     {"fences", 0, as_fences},
+    {"items", 0, as_items},
     {"names", 0, as_names},
     {"group", 0, as_group},
     {"groups", 0, as_groups},
@@ -659,6 +631,14 @@ static const struct field reply_fields[] = {
     OF_REPLY(last_id),
     OF_REPLY(has_forgotten),
     OF_REPLY(must_wait),
+    OF_REPLY(wait_ms),
+    OF_REPLY(now_ms),
+    OF_REPLY(paused_ms),
+    OF_REPLY(idle_slots),
+    OF_REPLY(allowed),
+    OF_REPLY(left),
+    OF_REPLY(waiting),
+    OF_REPLY(kept_bytes),
     {},
 };
 

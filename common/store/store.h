@@ -125,6 +125,7 @@ struct store_reply {
     int64_t     now_ms;          /* the store's clock */
     int64_t     paused_ms;       /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;
+    int64_t     allowed, left, waiting, kept_bytes; /* quota.h */
     bool        was_passed_on; /* LATER for CLAIM_UNLESS_PASSED */
     bool        may_move;      /* LATER for CLAIM_CANNOT_RUN: a gateway may find another pool for the job */
     int         advice;        /* enum advice */

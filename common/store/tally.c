@@ -49,14 +49,9 @@ static void on_added(void *ctx, const struct store_reply *reply)
 
 static void post(struct posting *p)
 {
-    struct call *c = call_new(p->tally->store, SCRIPT_accounts, on_added, p);
-
     p->tally->in_flight++;
-    call_text(c, "add");
-    call_text(c, p->id);
-    call_bytes(c, p->day, DAY_CHARS);
-    call_text(c, p->json);
-    call_run(c);
+    CALL(p->tally->store, accounts, on_added, p, ARG_TEXT("verb", "add"), ARG_TEXT("posting", p->id),
+         ARG_TEXT("day", p->day), ARG_TEXT("uses", p->json));
 }
 
 static void flush(struct tally *t)
@@ -74,6 +69,7 @@ static void flush(struct tally *t)
         *p = (struct posting){.tally = t, .json = json_dumps(t->sums, JSON_COMPACT)};
         job_id_new(p->id);
         wall_format(wall_ms(), p->day);
+        p->day[DAY_CHARS] = '\0';
         json_object_clear(t->sums);
         post(p);
     }
@@ -145,10 +141,5 @@ void tally_close(struct tally *t)
 
 void store_accounts(struct store *s, const char *period, const char *sender, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_accounts, fn, ctx);
-
-    call_text(c, "get");
-    call_text(c, period);
-    call_text(c, sender);
-    call_run(c);
+    CALL(s, accounts, fn, ctx, ARG_TEXT("verb", "get"), ARG_TEXT("period", period), ARG_TEXT("sender", sender));
 }

@@ -44,7 +44,7 @@ def test_dead_worker_disappears_in_time_after_a_step_back(store):
 
 def test_rate_limit_holds_a_sender_for_at_most_one_window_after_a_step_back(store):
     store.r.set("quota:rate:ann", (store.now() + HOUR_MS) * 1000, px=HOUR_MS)
-    store.call("quota", "rate", "ann", 10, 60_000, 1)
+    store.ask("quota", verb="rate", sender="ann", max=10, window_ms=60_000, count=1)
     assert int(store.r.get("quota:rate:ann")) // 1000 <= store.now() + 60_001
 
 

@@ -60,7 +60,7 @@ def test_any_gateway_ends_the_pause_before_the_fence_but_not_that_of_an_operator
     store.beat("old")
     server.zadd("workers", {"old": "+inf"})
     server.set("run_id", store.run_id)
-    store.call("pause", "image", 1)
+    store.ask("pause", kind="image", on=True)
     with pytest.raises(Exception, match="TAKEOVER"):
         store.boot(fence=1)
     assert server.hlen("paused") == 6

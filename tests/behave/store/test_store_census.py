@@ -5,7 +5,7 @@ import hashlib
 import json
 
 import pytest
-from store_scripts import server, store  # noqa: F401
+from store_scripts import pack, server, store  # noqa: F401
 
 from harness import eventually
 
@@ -33,7 +33,7 @@ def summary(store):
 
 
 def history(store):
-    return store.call("history_append", 1)[2]
+    return store.ask("history_append", wants_text=True).data
 
 
 def test_workers_are_counted_as_they_change_leave_and_die(store):
@@ -41,14 +41,16 @@ def test_workers_are_counted_as_they_change_leave_and_die(store):
         beat(store, name, slots, busy)
     assert summary(store)["totals"] == {"count": 3, "busy": 2, "slots": 72, "busy_slots": 12}
     assert len(summary(store)["workers"]) == 2 and history(store) == "3 72 12"
-    store.call("leave", "a")
+    store.ask("leave", worker="a")
     beat(store, "b", 4, 1, drained=True)
     set_last_beat(store, "c", store.now() - 5000)
     assert summary(store)["workers"] == [profile(4, drained=True)] and history(store) == "1 4 1"
 
 
-@pytest.mark.parametrize("call", [("stats", "none"), ("stats", "profiles"), ("history_append", 1),
-                                  ("offer", "w0", '{"entries":{},"kinds":{}}')], ids=lambda call: str(call[1]))
+@pytest.mark.parametrize("call", [("stats", "none"), ("stats", "profiles"),
+                                  ("history_append", pack({"wants_text": True})),
+                                  ("offer", pack({"worker": "w0", "offer": '{"entries":{},"kinds":{}}'}))],
+                         ids=["none", "profiles", "history", "offer"])
 def test_no_beats_are_read(store, call):
     for number in range(20):
         beat(store, f"w{number}", 64, number)
@@ -71,8 +73,8 @@ def test_of_workers_with_equal_slots_the_one_with_more_memory_is_the_largest(sto
 def test_a_shared_answer_serves_only_workers_that_have_made_this_offer_before(store):
     offer = '{"entries":{},"kinds":{}}'
     cache = "work:lacks:" + hashlib.sha1(offer.encode()).hexdigest()
-    store.call("offer", "known", offer)
+    store.ask("offer", worker="known", offer=offer)
     store.r.set(cache, '["shared"]')
-    assert store.call("offer", "known", offer) == ["ok", '["shared"]']
-    assert store.call("offer", "new", offer) == ["ok", "[]"]
+    assert store.ask("offer", worker="known", offer=offer).data == '["shared"]'
+    assert store.ask("offer", worker="new", offer=offer).data == "[]"
     eventually(lambda: not store.r.exists(cache))

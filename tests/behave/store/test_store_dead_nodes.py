@@ -65,7 +65,7 @@ def test_workers_that_leave_restart_or_return_after_an_outage_add_nothing(cluste
     for host in "leaves", "restarts", "returns":
         cluster.start(host)
         cluster.kill(host)
-    cluster.records.run("leave", "leaves-1-1800000000")
+    cluster.records.ask("leave", worker="leaves-1-1800000000")
     cluster.start("restarts", pid=2)
     cluster.records.waiting(50)
     assert [cluster.added(after=6), cluster.added(after=7)] == [0, 0]
@@ -85,5 +85,5 @@ def test_a_first_worker_that_does_not_come_adds_one_of_the_last_size_every_three
     cluster.start("last", slots=16)
     assert cluster.added() == 0
     cluster.kill("last")
-    cluster.records.run("leave", "last-1-1800000000")
+    cluster.records.ask("leave", worker="last-1-1800000000")
     assert [cluster.added(after=seconds) for seconds in (0, 179, 1, 180, 510, 30)] == [0, 0, 16, 32, 64, 0]

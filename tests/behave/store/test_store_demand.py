@@ -168,7 +168,7 @@ def test_a_restored_record_is_of_unknown_length(store):  # noqa: F811
     store.lose_all()
     for job in jobs:
         assert store.call("accept", job.id, job.epoch, job.born()) == "ok"
-    _, answer = store.call("demand", HORIZON, json.dumps({KIND: {"ready": 3, "bundles": True}}))
+    answer = store.ask("demand", horizon=HORIZON, queues=json.dumps({KIND: {"ready": 3, "bundles": True}})).data
     assert json.loads(answer)[KIND]["slots"] == 3
 
 
@@ -193,7 +193,8 @@ def cancel_waiting(store, count, is_retrying=False):  # noqa: F811
 
 
 def slots_for(store, ready, **more):  # noqa: F811
-    _, answer = store.call("demand", HORIZON, json.dumps({KIND: {"ready": ready, "bundles": True, **more}}))
+    queues = {KIND: {"ready": ready, "bundles": True, **more}}
+    answer = store.ask("demand", horizon=HORIZON, queues=json.dumps(queues)).data
     return json.loads(answer)[KIND]["slots"]
 
 

@@ -29,7 +29,7 @@ def join(store, name, disks, entries=WORKING, **more):
     broken = {disk: "error" in disks.get(disk, {}) for disk in ("tmp", "blobs")}
     store.call("beat", name, json.dumps(profile | {"id": name, "host": name, "lacks": [], "disks": disks}), "", "[]",
                json.dumps(profile | ({"broken": broken} if any(broken.values()) else {})), 0)
-    store.call("offer", name, json.dumps(offer(entries)))
+    store.ask("offer", worker=name, offer=json.dumps(offer(entries)))
     store.r.persist(f"worker:{name}")
     for key in "workers", "work:census:seen", *store.r.keys("work:offer:*"):
         store.r.zadd(key, {name: NEVER}, xx=True)
@@ -48,7 +48,7 @@ def ask(store, name, entries=WORKING, env="sh", **more):
 
 
 def wanted(store, kind="run"):
-    return json.loads(store.call("demand", 240, json.dumps({kind: {"ready": 0}}))[1])[kind]["slots"]
+    return json.loads(store.ask("demand", horizon=240, queues=json.dumps({kind: {"ready": 0}})).data)[kind]["slots"]
 
 
 @pytest.mark.parametrize(("jobs", "broken", "slots"), [(0, 1, 0), (1, 0, 1), (1, 1, 5), (1, 6, 13), (20, 6, 40)])

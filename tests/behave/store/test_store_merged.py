@@ -7,7 +7,7 @@ import math
 import pytest
 import redis
 
-from store_scripts import KIND, Job, make_pending, server, store  # noqa: F401  (fixtures)
+from store_scripts import KIND, Job, make_pending, pack, server, store  # noqa: F401  (fixtures)
 
 REFS = '{"blobs":["a","b"]}'
 
@@ -79,7 +79,7 @@ def test_each_script_of_a_report_gives_its_own_answer_or_error(store):
     store.r.set("account:2027-01-03", "not a hash")
     renewed, added, beat, told = merged(store, "report", [
         ("renew_all", 60_000, f"job:{lease.job.id}", lease.fence, 7, ""),
-        ("accounts", "add", "id", "2027-01-03", '{"ann":[1]}'),
+        ("accounts", pack({"verb": "add", "posting": "id", "day": "2027-01-03", "uses": '{"ann":[1]}'})),
         ("beat", "w1", "{}", "", "[]", '{"slots":1}', 0),
         ("lanes", "told", "w1", 1, KIND, 0, 5, 1)])
     assert renewed == ["ok", "a"] and store.record(lease.job)["cpu"] == "7"

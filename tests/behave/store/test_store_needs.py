@@ -124,7 +124,7 @@ def test_reclaim_of_disk_skips_many_needed_results_in_steps(store):
 def test_a_fetched_result_that_is_kept_for_another_job_counts_in_the_quota_again(store):
     def admit(what, name, size):
         """Returns the bytes that count in the sender's quota."""
-        return int(store.call("quota", "admit", "ann", 0, 1000, DAY, what, name, "", size)[1].split()[1])
+        return store.admit(what, name, size).kept_bytes
 
     first = Job(store)
     admit("job", first.id, 1)

@@ -837,7 +837,7 @@ def test_stats_are_one_consistent_text(store, pending):
     assert 0 <= oldest < 60_000 and stats["kinds"] == {KIND: {**states, "delayed": 0}}
     assert stats["workers"] == [{"id": "w1", "slots": 1, "busy": 0}]
     assert stats["histograms"] == {"wait:hash": {"0.5": 3, "sum": 0.75}, "retries:hash": {"count": 1}}
-    store.call("leave", "w1")
+    store.ask("leave", worker="w1")
     assert store.stats()["workers"] == []
 
 

@@ -59,7 +59,7 @@ def pass_weekend(store):
 
 
 def admit(store, name, size, what="job"):
-    return store.call("quota", "admit", "ann", 0, 1000, DAY, what, name, "", size)[1].split()[2]
+    return store.admit(what, name, size).data
 
 
 def pending_of_ann(store, **more):
@@ -276,7 +276,7 @@ def test_item_that_a_key_refuses_anyway__evicts_nothing(store):
     pass_weekend(store)
     pending_of_ann(store)
     assert admit(store, "huge", 1001, "upload") == "b"
-    assert store.call("quota", "admit", "ann", 1, 1000, DAY, "job", "second", "", 999)[1].endswith("w")
+    assert store.admit("job", "second", 999, waiting_max=1).data == "w"
     assert are_kept(store, good, bad) == [True, True]
 
 

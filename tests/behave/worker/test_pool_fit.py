@@ -9,7 +9,7 @@ import pytest
 from pool_fleet import accepted, completed_in, key_line, start_worker
 from queue_tools import queue_length
 from run_jobs import KEY, PYTHON
-from store_scripts import run_script
+from store_scripts import ask
 
 from harness import BUILD, DELAYS, DUE_QUEUES, eventually, refused
 
@@ -58,8 +58,7 @@ def offer(fleet, name, python=None, machine="x86_64", **more):
     """Reports as a worker with this Python, or as one that leaves. Returns what it is said to lack."""
     entry = {"python": python, "versions": json.dumps({"python": python}), "platform": json.dumps({"machine": machine})}
     text = json.dumps({"kinds": {"run": True}, "machine": machine, "entries": {"environment python3": entry}, **more})
-    store = fleet.servers.store()
-    return json.loads(run_script(store, "offer", store.get("epoch"), name, text if python else "")[1])
+    return json.loads(ask(fleet.servers.store(), "offer", worker=name, offer=text if python else "").data)
 
 
 def described(fleet, key="one", **query):

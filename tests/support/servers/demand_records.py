@@ -4,7 +4,7 @@
 import itertools
 import json
 
-from store_scripts import KIND, function_of, load_library
+from store_scripts import KIND, Answer, function_of, load_library, pack
 
 NOW = 1_800_000_000_000
 RUNNING, COMPLETED = 10 ** 13, 10 ** 13
@@ -69,16 +69,17 @@ class Records:
         load_library(self.r, *GIVEN_TIME)
         return self.r.execute_command("FCALL", function_of(script, *GIVEN_TIME), 0, "1", *arguments, self.now)
 
+    def ask(self, script, /, **request):
+        return Answer(self.run(script, pack(request)))
+
     def demand(self, ready=0, horizon=HORIZON, declared_slots=0, in_pod=False):
         size = {"size": {"slots": declared_slots}} if declared_slots else {}
         queue = {"ready": ready, "bundles": True, "in_pod": in_pod, **size}
-        word, answer = self.run("demand", horizon, json.dumps({KIND: queue}))
-        assert word == b"ok"
-        return json.loads(answer)[KIND]
+        return json.loads(self.ask("demand", horizon=horizon, queues=json.dumps({KIND: queue})).data)[KIND]
 
     def builtin(self, horizon=HORIZON, in_pod=False, entry="builtin"):
         queues = dict.fromkeys(BUILTIN, {"ready": 0, "bundles": True, "in_pod": in_pod})
-        return json.loads(self.run("demand", horizon, json.dumps(queues))[1])[entry]
+        return json.loads(self.ask("demand", horizon=horizon, queues=json.dumps(queues)).data)[entry]
 
     def slots(self, **more):
         return self.demand(**more)["slots"]

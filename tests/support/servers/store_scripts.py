@@ -272,6 +272,11 @@ class Store:
         return self.call("beat", name, json.dumps({"id": name, "slots": slots, "busy": busy, **more}), samples, "[]",
                          json.dumps({"slots": slots}), busy)
 
+    def admit(self, what, id, size, waiting_max=0):
+        """For the sender ann, who may keep 1,000 bytes."""
+        return self.ask("quota", verb="admit", sender="ann", waiting_max=waiting_max, bytes_max=1000, upload_ms=DAY,
+                        needs=[{"what": what, "id": id, "idem": "", "bytes": size}])
+
     def stats(self):
         return json.loads(self.call("stats")[1])
 

@@ -1,14 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
 -- accounts - each sender's usage in a period: a day (2027-01-31), a month (2027-01) or `all`. Sums are a JSON array in
--- the order of enum use (tally.h).
+-- the order of enum use (tally.h). By `verb`:
 --
--- accounts(epoch, 'add', id, day, json): adds {SENDER: sums, ..} to the day, its month and `all`, once for each id.
--- accounts(epoch, 'get', period, sender): returns ok and JSON {"owners": {SENDER: sums}, "days": {DAY: sums}}. The
--- sender '' means all. `days` is filled only for one sender and a month.
+-- add{posting, day, uses}: adds JSON {SENDER: sums, ..} to the day, its month and `all`, once for each posting.
+-- get{period, sender}: returns ok{data}, JSON {"owners": {SENDER: sums}, "days": {DAY: sums}}. The sender ''
+-- means all. `days` is filled only for one sender and a month.
 --
 --   account:PERIOD    hash SENDER -> sums
---   account:added:ID  this id was added, 10 min
+--   account:added:ID  this posting was added, 10 min
 local DAYS_KEPT_MS, MONTHS_KEPT_MS, ADDED_MS = '8640000000', '95040000000', '600000' -- 100 days, 1,100 days
 
 local function add(period, uses, kept_ms)
@@ -25,17 +25,17 @@ local function add(period, uses, kept_ms)
     end
 end
 
-if ARGV[2] == 'add' then
-    if call('SET', 'account:added:' .. ARGV[3], '1', 'NX', 'PX', ADDED_MS) then
-        local uses = cjson.decode(ARGV[5])
-        add(ARGV[4], uses, DAYS_KEPT_MS)
-        add(string.sub(ARGV[4], 1, 7), uses, MONTHS_KEPT_MS)
+if request.verb == 'add' then
+    if call('SET', 'account:added:' .. request.posting, '1', 'NX', 'PX', ADDED_MS) then
+        local uses = cjson.decode(request.uses)
+        add(request.day, uses, DAYS_KEPT_MS)
+        add(string.sub(request.day, 1, 7), uses, MONTHS_KEPT_MS)
         add('all', uses)
     end
     return 'ok'
 end
 
-local period, sender = ARGV[3], ARGV[4]
+local period, sender = request.period, request.sender
 local senders, days = {}, {}
 
 local function put(members, name, sums)
@@ -54,4 +54,4 @@ else
         put(days, day, call('HGET', 'account:' .. day, sender))
     end
 end
-return {'ok', '{"owners":{' .. table.concat(senders, ',') .. '},"days":{' .. table.concat(days, ',') .. '}}'}
+return {'ok', data = '{"owners":{' .. table.concat(senders, ',') .. '},"days":{' .. table.concat(days, ',') .. '}}'}

@@ -1,12 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- demand(epoch, horizon, queues): how many slots each work queue needs. docs/reference/scaling.md explains the
+-- demand{horizon, queues}: how many slots each work queue needs. docs/reference/scaling.md explains the
 -- rules; hpa/simulator/demand.py has the same ones, and a test compares the two.
 -- horizon: seconds in which a backlog is to be worked off. queues: JSON, QUEUE -> ready (messages in its lanes; -1 while
 -- the broker is away), bundles (whether it has any), blobs_hang (whether the gateway's blob directory does, unless it
 -- has a bucket), in_pod (whether the gateway is); for a pool also pool (its name) and size (slots and slot_memory of a
 -- worker), if declared.
--- Returns ok and JSON, QUEUE -> the fields of `Demand` in api/openapi/schemas.c, `replaced` if `slots`
+-- Returns ok{data}, JSON: QUEUE -> the fields of `Demand` in api/openapi/schemas.c, `replaced` if `slots`
 -- includes some in place of workers with a broken disk, `added` if it includes some for dead nodes, and `stale` if its
 -- one slot is only for so many stale messages. The simulator has none of these. If `queues` has the built-in kinds,
 -- the entry `builtin` is for all of them together.
@@ -22,7 +22,7 @@ local SMALL_S, SMALL_USUAL_S = 0.005, 0.0001 -- of a job in a bundle: WORK_US_MA
 local OVERHEAD_S = 0.1 -- a running job that is younger says nothing about its estimate
 local STANDBY_S = 15 -- the period of the HPA: a job between two of its polls counts at the second one
 local REPLACED_WORKERS = 3 -- with a broken disk, even if the work needs fewer
-local horizon, now = tonumber(ARGV[2]), clock()
+local horizon, now = tonumber(request.horizon), clock()
 local window_ms = math.floor(1000 * horizon * WINDOW_SHARE)
 local recent = now - window_ms
 
@@ -474,11 +474,11 @@ local function demand_of_builtin(k)
     return d
 end
 
-local queues, all = cjson.decode(ARGV[3]), {}
+local queues, all = cjson.decode(request.queues), {}
 for queue, k in pairs(queues) do
     all[queue] = demand_of(queue, k)
 end
 if all.matrix and all.image then
     all.builtin = demand_of_builtin(merge_builtin(queues, all))
 end
-return {'ok', cjson.encode(all)}
+return {'ok', data = cjson.encode(all)}

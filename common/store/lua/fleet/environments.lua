@@ -1,12 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- environments(epoch[, pool]): returns ok, then pairs of a name and JSON. For each known environment of the pool:
+-- environments{pool}: returns ok{items}, pairs of a name and JSON. For each known environment of the pool ('' is
+-- the default one):
 --   NAME, NAME/platform   the versions and the platform that most live workers have, else those of the last report
 --   NAME/variants         an array of all that live workers have
 --   NAME/settling         true if another Python may be about to report
 -- And "in place": true, if a live worker of the pool runs such jobs.
 local RECONNECT_MS, RESTART_MS = 8000, 30000
-local now, pool = clock(), ARGV[2] ~= '' and ARGV[2] or nil
+local now, pool = clock(), request.pool ~= '' and request.pool or nil
 local all, since = offers.of_pool(offers.all(now), pool), tonumber(call('GET', 'work:offered-since')) or now
 local found, fields = {}, call('HGETALL', offers.environments_key(pool))
 for i = 1, #fields, 2 do
@@ -41,9 +42,4 @@ for _, offer in ipairs(all) do
         found['in place'] = 'true'
     end
 end
-local answer = {'ok'}
-for name, text in pairs(found) do
-    answer[#answer + 1] = name
-    answer[#answer + 1] = text
-end
-return answer
+return {'ok', items = {map = found}}

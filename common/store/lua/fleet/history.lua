@@ -1,9 +1,9 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- history(epoch, step, ms): the entries of history_append.lua from the last `ms`, at intervals of `step` seconds.
--- Returns ok, the time, and a line for each entry: TIME TEXT.
+-- history{step, ms}: the entries of history_append.lua from the last `ms`, at intervals of `step` seconds.
+-- Returns ok{now_ms; data: a line for each entry, TIME TEXT}.
 local now, lines = clock(), {}
-for _, entry in ipairs(call('XRANGE', 'history:' .. ARGV[2], string.format('%.0f', now - ARGV[3]), '+')) do
+for _, entry in ipairs(call('XRANGE', 'history:' .. request.step, string.format('%.0f', now - request.ms), '+')) do
     lines[#lines + 1] = string.match(entry[1], '^%d+') .. ' ' .. entry[2][2] .. '\n'
 end
-return {'ok', now, table.concat(lines)}
+return {'ok', now_ms = now, data = table.concat(lines)}

@@ -1,7 +1,7 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- history_append(epoch[, want]): records the fleet's state once per interval; all gateways call it, and the first one
--- writes. Returns ok, the ms until the interval ends, and the current text if it was written or `want` is 1, else ''.
+-- history_append{wants_text}: records the fleet's state once per interval; all gateways call it, and the first one
+-- writes. Returns ok{wait_ms: until the interval ends; data: the current text if it was written or is wanted, else ''}.
 --
 -- history:STEP is a stream, STEP in seconds. An entry's id is the end of its interval. Its text is `workers slots
 -- busy`, then for each kind `;KIND pending in-progress retrying accepted completed failed`. The last three are running
@@ -49,7 +49,7 @@ local function fleet()
     return text
 end
 
-local text = ARGV[2] == '1' and fleet()
+local text = request.wants_text and fleet()
 for _, series in ipairs(SERIES) do
     local key, step = 'history:' .. series[1], series[1] * 1000
     local id = due(key, step)
@@ -65,4 +65,4 @@ for _, series in ipairs(COPIES) do
         call('XADD', key, 'MAXLEN', series[2], id, 'at', now, unpack(call('HGETALL', 'hist')))
     end
 end
-return {'ok', SERIES[1][1] * 1000 - now % (SERIES[1][1] * 1000), text or ''}
+return {'ok', wait_ms = SERIES[1][1] * 1000 - now % (SERIES[1][1] * 1000), data = text or ''}

@@ -1,8 +1,8 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- job_owners(epoch, name): what is known of workers apart from their beats, which expire while a worker is paused or
--- cut off. Returns ok and JSON. `owners` maps each worker with a job in progress to whether one of its leases is valid.
--- `is_marked`: the worker `name` was asked to drain, and has not called leave.lua. `has_beat`: it is listed.
+-- job_owners{worker}: what is known of workers apart from their beats, which expire while a worker is paused or
+-- cut off. Returns ok{data}, JSON. `owners` maps each worker with a job in progress to whether one of its leases is
+-- valid. `is_marked`: `worker` was asked to drain, and has not called leave.lua. `has_beat`: it is listed.
 local now, owners = clock(), {}
 for _, queue in ipairs(work_queues.all()) do
     for _, id in ipairs(call('ZRANGEBYSCORE', 'ix:' .. queue, RUNNING, '(' .. WAITING)) do
@@ -13,5 +13,6 @@ for _, queue in ipairs(work_queues.all()) do
         end
     end
 end
-return {'ok', cjson.encode({owners = owners, is_marked = call('EXISTS', 'work:drain:' .. ARGV[2]) == 1,
-                            has_beat = call('EXISTS', 'worker:' .. ARGV[2]) == 1})}
+local known = {owners = owners, is_marked = call('EXISTS', 'work:drain:' .. request.worker) == 1,
+               has_beat = call('EXISTS', 'worker:' .. request.worker) == 1}
+return {'ok', data = cjson.encode(known)}

@@ -1,24 +1,24 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- offer(epoch, name, offer): a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
--- Returns ok and a JSON array of phrases: what is broken there, and what only other live workers have. Pools differ
+-- offer{worker, offer}: a worker reports what it offers to programs (offers.lua); '' when it takes no more jobs.
+-- Returns ok{data}, a JSON array of phrases: what is broken there, and what only other live workers have. Pools differ
 -- on purpose, so across pools only the commands are compared.
 local KEPT_MS = 3600000 -- unfit.lua asks when a fitting worker was last seen
 local SHARED_MS = 100 -- equal workers that report within this time get the same answer
-local name, text, now = ARGV[2], ARGV[3], (clock())
+local name, text, now = request.worker, request.offer, (clock())
 local key = offers.key(text)
 local is_known, cache = call('ZSCORE', key, name), string.gsub(key, 'offer', 'lacks')
 if not is_known then
     offers.withdraw(name)
 end
 if text == '' then
-    return {'ok', '[]'}
+    return {'ok', data = '[]'}
 end
 call('ZADD', key, string.format('%d', now), name)
 call('PEXPIRE', key, string.format('%d', offers.LIVE_MS))
 local answer = is_known and call('GET', cache)
 if answer then
-    return {'ok', answer}
+    return {'ok', data = answer}
 end
 call('ZREMRANGEBYSCORE', key, '-inf', now - offers.LIVE_MS)
 call('ZADD', 'work:offers', now, text)
@@ -76,4 +76,4 @@ end
 table.sort(phrases)
 answer = #phrases > 0 and cjson.encode(phrases) or '[]'
 call('SET', cache, answer, 'PX', SHARED_MS)
-return {'ok', answer}
+return {'ok', data = answer}

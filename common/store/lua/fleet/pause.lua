@@ -1,10 +1,10 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- pause(epoch, kind, on): pauses a kind (1) or resumes it (0); idempotent. Returns ok and since when the kind is
--- paused, or 0. claim.lua enforces the pause, and workers learn of it from their next beat.
-if ARGV[3] == '1' then
-    call('HSETNX', 'paused', ARGV[2], (clock()))
+-- pause{kind, on}: pauses a kind or resumes it; idempotent. Returns ok{paused_ms: since when the kind is paused, if it
+-- is}. claim.lua enforces the pause, and workers learn of it from their next beat.
+if request.on then
+    call('HSETNX', 'paused', request.kind, (clock()))
 else
-    call('HDEL', 'paused', ARGV[2])
+    call('HDEL', 'paused', request.kind)
 end
-return {'ok', tonumber(call('HGET', 'paused', ARGV[2]) or 0)}
+return {'ok', paused_ms = call('HGET', 'paused', request.kind)}

@@ -1,15 +1,15 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- quota - counts what senders use of their limits. It is called only for keys that have a limit.
+-- quota - counts what senders use of their limits. It is called only for keys that have a limit. By `verb`:
 --
--- quota(epoch, 'rate', sender, max, window_ms, count): counts requests. Returns ALLOWED LEFT WAIT_MS: how many of them
--- are allowed, how many more would be, and the time until the next one after those.
--- quota(epoch, 'admit', sender, waiting_max, bytes_max, upload_ms, what, id, idem, bytes, ..): reserves quota; a limit
--- of 0 is none. what: `job`, `upload` (counted for upload_ms), or `repeat` (a job that passes only if it exists).
--- Returns WAITING BYTES CODES, with a status code for each item: a admitted, w too many waiting jobs, b too many bytes,
--- r not a repeat.
--- quota(epoch, 'release', sender, id): the upload is gone, or the job may not have been created.
--- quota(epoch, 'look'): updates the next sender's numbers. Returns how many senders have any.
+-- rate{sender, max, window_ms, count}: counts requests. Returns ok{allowed: how many of them; left: how many more would
+-- be; wait_ms: until the next one after those}.
+-- admit{sender, waiting_max, bytes_max, upload_ms, needs}: reserves quota; a limit of 0 is none. Each need is {what,
+-- id, idem, bytes}. what: `job`, `upload` (counted for upload_ms), or `repeat` (a job that passes only if it exists).
+-- Returns ok{waiting: jobs; kept_bytes; data}, with a status code for each need: a admitted, w too many waiting jobs,
+-- b too many bytes, r not a repeat.
+-- release{sender, id}: the upload is gone, or the job may not have been created.
+-- look{}: updates the next sender's numbers. Returns ok{has_more: some sender has any}.
 --
 -- Transitions do not update quotas, so other senders pay nothing, and workers of any release will do. This script reads
 -- the records of admitted jobs instead, a bounded number in each call.
@@ -24,33 +24,33 @@
 local UNCONFIRMED_MS = 60000 -- a job without a record may still get one within this time
 local NEEDED_MS = 10000 -- until an expired upload that a job needs is checked again
 local FEW, MANY = 8, 512 -- records in one step
-local verb, sender = ARGV[2], ARGV[3]
+local verb, sender = request.verb, request.sender
 local now, now_us = clock()
 
 if verb == 'rate' then
-    local key, window = 'quota:rate:' .. sender, ARGV[5] * 1000
-    local each = window / ARGV[4]
+    local key, window = 'quota:rate:' .. sender, request.window_ms * 1000
+    local each = window / request.max
     local stored = (tonumber(call('GET', key)) or 0) - now_us -- more than a window if the clock was set back
     local debt = math.min(window, math.max(0, stored))
     local free = math.floor((window - debt + 0.5) / each) -- the stored time is rounded
-    local allowed = math.min(free, tonumber(ARGV[6]))
+    local allowed = math.min(free, tonumber(request.count))
     debt = debt + allowed * each
     if allowed > 0 or stored > window then
-        call('SET', key, string.format('%.0f', now_us + debt), 'PX', ARGV[5])
+        call('SET', key, string.format('%.0f', now_us + debt), 'PX', request.window_ms)
     end
-    return {'ok', string.format('%d %d %d', allowed, free - allowed, math.max(0, debt + each - window) / 1000)}
+    return {'ok', allowed = allowed, left = free - allowed, wait_ms = math.max(0, debt + each - window) / 1000}
 end
 
 sender = sender or call('ZRANGE', 'quota:owners', 0, 0)[1]
 if not sender then
-    return {'ok', '0'}
+    return 'ok'
 end
 local lists = {waiting = 'quota:waiting:' .. sender, running = 'quota:running:' .. sender}
 local kept, sizes = 'quota:kept:' .. sender, 'quota:bytes:' .. sender
 
 if verb == 'release' then
-    call('ZADD', lists.waiting, 'XX', 0, ARGV[4])
-    call('ZADD', kept, 'XX', 0, ARGV[4])
+    call('ZADD', lists.waiting, 'XX', 0, request.id)
+    call('ZADD', kept, 'XX', 0, request.id)
     return 'ok'
 end
 
@@ -76,15 +76,15 @@ end
 
 -- A completed job keeps its result, unless that is an object, and its files; a failed one may keep its input.
 local function count_end(id, state)
-    local r = call('HMGET', 'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written', 'kept-until',
-                   'files-bytes', 'spare')
-    local has_result = state == 'completed' and (r[7] or not r[5] and (not r[1] or r[4]))
-    if r[7] then
-        r[2] = string.format('%d', r[7] + ((r[5] or r[8] and not r[4]) and 0 or r[2]))
+    local removed_at, bytes, input, withheld, written, kept_until, files_bytes, marked_at = unpack(call('HMGET',
+        'job:' .. id, 'fetched', 'bytes', 'input', 'withheld', 'written', 'kept-until', 'files-bytes', 'spare'))
+    local has_result = state == 'completed' and (files_bytes or not written and (not removed_at or withheld))
+    if files_bytes then
+        bytes = string.format('%d', files_bytes + ((written or marked_at and not withheld) and 0 or bytes))
     end
-    local regular = r[6] and needs.regular_till(id) or math.huge
-    if regular > now and (has_result or state == 'failed' and r[3] == '1') then
-        resize(id, has_result and r[2] or call('HGET', sizes, id))
+    local regular = kept_until and needs.regular_till(id) or math.huge
+    if regular > now and (has_result or state == 'failed' and input == '1') then
+        resize(id, has_result and bytes or call('HGET', sizes, id))
         call('ZADD', kept, math.min(regular, now + call('PTTL', 'job:' .. id)), id)
     else
         resize(id, nil)
@@ -93,11 +93,11 @@ end
 
 -- Returns whether the job has left this list.
 local function follow(list, id, since)
-    local r = call('HMGET', 'job:' .. id, 'state', 'forgotten')
-    local state = r[1] ~= 'unconfirmed' and r[1]
+    local state, forgotten = unpack(call('HMGET', 'job:' .. id, 'state', 'forgotten'))
+    state = state ~= 'unconfirmed' and state
     local is_live = state and not is_end(state)
     if is_live and (list == 'running' or state == 'pending') or
-        not state and not r[2] and now - since < UNCONFIRMED_MS then
+        not state and not forgotten and now - since < UNCONFIRMED_MS then
         return false
     end
     call('ZREM', lists[list], id)
@@ -170,12 +170,12 @@ check_oldest()
 if verb == 'look' then
     check_further()
     save()
-    return {'ok', tostring(call('ZCARD', 'quota:owners'))}
+    return {'ok', has_more = call('EXISTS', 'quota:owners') == 1}
 end
 
 -- ---- admit ----
 
-local waiting_max, bytes_max = tonumber(ARGV[4]), tonumber(ARGV[5])
+local waiting_max, bytes_max = tonumber(request.waiting_max), tonumber(request.bytes_max)
 local has_checked, refusal = false, nil
 local evictions_left, checks_left = has_surplus and MANY or 0, 2 * MANY
 
@@ -226,7 +226,7 @@ local function admit(what, id, idem, bytes)
         refusal = what == 'job' and code or refusal
         return code
     end
-    call('ZADD', what == 'job' and lists.waiting or kept, what == 'job' and now or now + ARGV[6], id)
+    call('ZADD', what == 'job' and lists.waiting or kept, what == 'job' and now or now + request.upload_ms, id)
     if bytes_max > 0 then
         resize(id, bytes)
     end
@@ -234,8 +234,8 @@ local function admit(what, id, idem, bytes)
 end
 
 local codes = {}
-for i = 7, #ARGV, 4 do
-    codes[#codes + 1] = admit(ARGV[i], ARGV[i + 1], ARGV[i + 2], tonumber(ARGV[i + 3]))
+for i, need in ipairs(request.needs) do
+    codes[i] = admit(need.what, need.id, need.idem, tonumber(need.bytes))
 end
 save()
-return {'ok', string.format('%d %.0f %s', call('ZCARD', lists.waiting), sum, table.concat(codes))}
+return {'ok', waiting = call('ZCARD', lists.waiting), kept_bytes = sum, data = table.concat(codes)}

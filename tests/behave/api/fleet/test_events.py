@@ -14,7 +14,7 @@ import requests
 
 from cli import INTERRUPTED, JOB, REFUSED, USAGE, Client
 from harness import IS_SANITIZED, eventually, refused
-from store_scripts import KIND, make_pending, run_script, server, store  # noqa: F401  (some are fixtures)
+from store_scripts import KIND, Answer, make_pending, pack, run_script, server, store  # noqa: F401  (some are fixtures)
 from timing import release, start_holding_worker
 
 
@@ -245,36 +245,42 @@ def test_last_event_id__that_is_too_old_gets_missed(renewed_fleet, follow):
     assert reader.event_types() == {"missed"}
 
 
+def events_after(store, after, count=10):
+    """Returns the last id, whether events may be missing, and their lines."""
+    answer = store.ask("events", after=after, count=count)
+    return answer.last_id, bool(answer.has_more), answer.data
+
+
 @pytest.mark.not_core
 def test_state_changes__are_logged_only_while_there_is_a_reader(store):
     make_pending(store)
     assert not store.r.exists("events")
-    status, last, is_missing, text = store.call("events", "", 10)
-    assert (status, is_missing, text) == ("ok", 0, "") and 0 < store.ttl("listeners") <= 60_000
+    last, is_missing, text = events_after(store, "")
+    assert (is_missing, text) == (False, "") and 0 < store.ttl("listeners") <= 60_000
     group = store.make_set()
     job = make_pending(store, group=group)
     store.finish(store.leased(job))
-    lines = store.call("events", last, 10)[3].splitlines()
+    lines = events_after(store, last)[2].splitlines()
     assert [line.split(" ", 1)[1] for line in lines] == [
         f"{job.id} {KIND} {state} {group} -" for state in ("pending", "in-progress", "completed")]
     ids = [line.split(" ")[0] for line in lines]
-    assert store.call("events", ids[0], 10) == ["ok", ids[2], 0, "\n".join(lines[1:]) + "\n"]
-    assert store.call("events", ids[0], 1) == ["ok", ids[2], 1, lines[2] + "\n"]  # over the limit: only the newest
-    assert store.call("events", ids[2], 10) == ["ok", ids[2], 0, ""]
+    assert events_after(store, ids[0]) == (ids[2], False, "\n".join(lines[1:]) + "\n")
+    assert events_after(store, ids[0], 1) == (ids[2], True, lines[2] + "\n")  # over the limit: only the newest
+    assert events_after(store, ids[2]) == (ids[2], False, "")
     assert 0 < store.ttl("events") <= 600_000
     store.r.delete("listeners")
     make_pending(store)
     assert store.r.xlen("events") == 3
     eventually(lambda: store.now() > int(ids[2].split("-")[0]))  # a gap is measured in whole milliseconds
-    assert store.call("events", ids[2], 10)[2] == 1  # the last job was not logged, which is a gap
+    assert events_after(store, ids[2])[1]  # the last job was not logged, which is a gap
 
 
 def test_gap__is_reported_once_although_no_event_follows_it(store):
     store.r.set("listeners", store.now() - 1000)
-    _, last, is_missing, _ = store.call("events", "1-0", 10)
-    assert is_missing == 1 and store.call("events", last, 10) == ["ok", last, 0, ""]
+    last, is_missing, _ = events_after(store, "1-0")
+    assert is_missing and events_after(store, last) == (last, False, "")
     job = make_pending(store)
-    assert job.id in store.call("events", last, 10)[3]
+    assert job.id in events_after(store, last)[2]
 
 
 def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store):
@@ -282,10 +288,10 @@ def test_first_event__gets_a_later_id_than_the_one_a_listener_starts_from(store)
     for _ in range(20):
         store.r.delete("events")
         with store.r.pipeline() as pipe:
-            run_script(pipe, "events", store.epoch, "", 10)
+            run_script(pipe, "events", store.epoch, pack({"after": "", "count": 10}))
             pipe.xadd("events", {"job": "first"})
-            start = pipe.execute()[0][1]
-        assert store.call("events", start, 10)[3].endswith(" first\n")
+            start = Answer(pipe.execute()[0]).last_id
+        assert events_after(store, start)[2].endswith(" first\n")
 
 
 @pytest.mark.not_core

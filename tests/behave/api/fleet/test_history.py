@@ -37,21 +37,20 @@ def test_entry__is_written_once_per_interval_however_many_calls_there_are(store)
     make_pending(store), store.finish(store.leased(make_pending(store))), store.leased(make_pending(store))
     before = store.now() // 10_000
     for _ in range(5):
-        status, wait, _ = store.call("history_append")
-        assert status == "ok" and 0 < wait <= 10_000
+        assert 0 < store.ask("history_append").wait_ms <= 10_000
     if store.now() // 10_000 == before:
         assert entries(store) == entries(store, 60) == [f"2 6 3;{KIND} 1 1 0 3 1 0"]
     make_due(store)
-    store.call("history_append")
+    store.ask("history_append")
     assert len(entries(store)) >= 2
-    store.call("leave", "odd")
+    store.ask("leave", worker="odd")
 
 
 def test_failed_job__still_counts_as_failed_after_a_retry(store):
     job = make_pending(store)
     store.fail(store.leased(job), "permanent")
     assert store.call("retry", job.id)[0] == "ok"
-    store.call("history_append")
+    store.ask("history_append")
     assert entries(store)[0] == f"0 0 0;{KIND} 1 0 0 1 0 1"
 
 
@@ -62,13 +61,13 @@ def test_history__is_bounded(store):
             for back in range(count, 0, -1):
                 pipe.xadd(f"history:{step}", {"fleet": "0 0 0"}, id=f"{now - back * step * 1000}-0")
             pipe.execute()
-    store.call("history_append")
+    store.ask("history_append")
     assert store.r.xlen("history:10") < 600 and store.r.xlen("history:60") < 1700
 
 
 def test_clock_that_was_set_back__does_not_stop_the_history(store):
     store.r.xadd("history:10", {"fleet": "9 9 9"}, id=f"{store.now() + 3_600_000}-0")
-    store.call("history_append")
+    store.ask("history_append")
     assert entries(store) == ["0 0 0"]
 
 
@@ -178,7 +177,7 @@ def test_copies_of_the_histograms__are_bounded(store):
         for back in range(300, 0, -1):
             store.r.xadd(f"history:hist:{step}", {"at": 0}, id=f"{now - back * step * 1000}-0")
     store.beat("w1", samples='[["run:hash",3,7]]')
-    store.call("history_append")
+    store.ask("history_append")
     assert [store.r.xlen(f"history:hist:{step}") for step in (60, 600)] == [62, 146]
     assert store.r.xrevrange("history:hist:60", count=1)[0][1][b"run:hash|3"] == b"7"
 
