@@ -44,7 +44,9 @@ static void on_aborted(struct bucket_task *t)
     log_event(t->why.err ? EVENT_UPLOAD_NOT_ABORTED : EVENT_UPLOAD_ABORTED, LOG_TEXT("job_id", a->job),
               LOG_TEXT("object", a->address), LOG_TEXT("reason", t->why.err ? t->why.detail : ""));
     if (!t->why.err || (a->has_expired && t->why.err != ERR_BUCKET_DOWN))
-        store_objects(a->gw->store, (const char *const[]){"ended", a->job, a->address, a->upload, NULL}, NULL, NULL);
+        store_objects(a->gw->store,
+                      &(struct store_objects){.verb = "ended", .id = a->job, .object = a->address, .upload = a->upload},
+                      NULL, NULL);
     free(a->job);
     free(a);
 }
@@ -82,7 +84,7 @@ static void on_tick(void *ctx)
     struct broken_uploads *b = ctx;
 
     b->ticker.is_busy = true;
-    store_objects(b->gw->store, (const char *const[]){"broken", NULL}, on_found, b);
+    store_objects(b->gw->store, &(struct store_objects){.verb = "broken"}, on_found, b);
 }
 
 void broken_uploads_start(struct gateway *gw)

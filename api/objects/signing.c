@@ -68,13 +68,13 @@ static bool check_claim(struct signing *s, const struct store_reply *reply)
     return reply->answer == STORE_OK;
 }
 
-/* more: up to three further arguments; NULL ends them. */
-static void call_store(struct signing *s, const char *verb, const char *const more[3], store_fn *fn)
+/* Adds the claim to the call. */
+static void call_store(struct signing *s, struct store_objects call, store_fn *fn)
 {
-    store_objects(
-        s->gw->store,
-        (const char *const[]){verb, request_segment(s->request), s->fence, s->copy, more[0], more[1], more[2], NULL},
-        fn, s);
+    call.id = request_segment(s->request);
+    call.fence = s->fence;
+    call.copy = s->copy;
+    store_objects(s->gw->store, &call, fn, s);
 }
 
 /* Takes url. */
@@ -158,7 +158,7 @@ static void pin(struct signing *s)
 
     s->lookup->inputs.is_pinned = false;
     unpinned = input_objects_write(&s->lookup->inputs);
-    call_store(s, "pin", (const char *const[3]){unpinned, pinned}, on_pinned);
+    call_store(s, (struct store_objects){.verb = "pin", .unpinned = unpinned, .pinned = pinned}, on_pinned);
     free(pinned);
     free(unpinned);
 }
@@ -216,17 +216,18 @@ static void on_begun(void *ctx, const struct store_reply *reply)
 
 static void forget_upload(struct signing *s)
 {
-    store_objects(
-        s->gw->store,
-        (const char *const[]){"ended", request_segment(s->request), s->job[OUTPUT_OBJECT], s->job[UPLOAD], NULL}, NULL,
-        NULL);
+    const struct store_objects call = {
+        .verb = "ended", .id = request_segment(s->request), .object = s->job[OUTPUT_OBJECT], .upload = s->job[UPLOAD]};
+
+    store_objects(s->gw->store, &call, NULL, NULL);
 }
 
 static void record_upload(struct signing *s)
 {
     if (*s->job[UPLOAD])
         forget_upload(s);
-    call_store(s, "begun", (const char *const[3]){s->job[OUTPUT_OBJECT], s->upload}, on_begun);
+    call_store(s, (struct store_objects){.verb = "begun", .object = s->job[OUTPUT_OBJECT], .upload = s->upload},
+               on_begun);
 }
 
 static enum err sign_part(struct signing *s, const struct s3_call *call, struct fault *why)
@@ -365,7 +366,7 @@ static void on_end(struct request *r)
     while (s->action->name && strcmp(s->action->name, text_of(s->asked, "action")) != 0)
         s->action++;
     if (s->action->name)
-        call_store(s, "read", (const char *const[3]){0}, on_record);
+        call_store(s, (struct store_objects){.verb = "read"}, on_record);
     else
         request_fail(r, ERR_JSON, "the body must be a JSON object whose action is pin, get, begin, part or complete");
 }

@@ -142,10 +142,10 @@ static void on_earlier(void *ctx, const struct store_reply *reply)
 void objects_find_earlier(struct submit *s)
 {
     const struct msg *m = s->msg;
+    const struct store_objects call = {
+        .verb = "earlier", .idem = s->has_derived_id ? m->id : m->idempotency, .digest = m->digest};
 
-    store_objects(store_held(s->gw->store),
-                  (const char *const[]){"earlier", s->has_derived_id ? m->id : m->idempotency, m->digest, NULL},
-                  on_earlier, s);
+    store_objects(store_held(s->gw->store), &call, on_earlier, s);
 }
 
 const char *objects_output_etag(const struct submit *s)

@@ -198,18 +198,14 @@ static void on_full(struct call *c)
 {
     struct store *s = c->store;
     bool          is_reclaiming = s->full.first != NULL;
-    struct call  *step;
 
     if (c->is_last_try || s->config.is_replica) {
         answer_bare(c, STORE_FULL);
         return;
     }
     call_list_add(&s->full, c);
-    if (is_reclaiming)
-        return;
-    step = call_new(s, SCRIPT_reclaim, on_reclaimed, s);
-    call_text(step, "redis");
-    call_run(step);
+    if (!is_reclaiming)
+        CALL(s, reclaim, on_reclaimed, s, ARG_TEXT("verb", "redis"));
 }
 
 /* Takes c, whose script did not run, or not to its end. */

@@ -1,6 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* calls_gateway.c - what a gateway asks of the store: each a script, its
- * arguments in the order of the comment at the script's top. */
+/* calls_gateway.c - what a gateway asks of the store. */
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
@@ -183,106 +182,66 @@ void store_outbox_done(struct store *s, const char *id, store_fn *fn, void *ctx)
     call_run(c);
 }
 
-static void get(struct store *s, const char *id, bool watch, bool with_result, store_fn *fn, void *ctx)
-{
-    struct call *c = call_about(s, SCRIPT_get, id, fn, ctx);
-
-    call_int(c, watch);
-    call_int(c, with_result);
-    call_run(c);
-}
-
 void store_get(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx)
 {
-    get(s, id, watch, false, fn, ctx);
+    CALL(s, get, fn, ctx, ARG_TEXT("id", id), ARG_FLAG("watch", watch));
 }
 
 void store_result(struct store *s, const char *id, bool watch, store_fn *fn, void *ctx)
 {
-    get(s, id, watch, true, fn, ctx);
+    CALL(s, get, fn, ctx, ARG_TEXT("id", id), ARG_FLAG("watch", watch), ARG_FLAG("with_result", true));
 }
 
 void store_read(struct store *s, const char *id, bool with_result, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_read, id, fn, ctx);
-
-    call_int(c, with_result);
-    call_run(c);
+    CALL(s, read, fn, ctx, ARG_TEXT("id", id), ARG_FLAG("with_result", with_result));
 }
 
 void store_cancel(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_cancel, id, fn, ctx);
-
-    call_int(c, s->config.retention_ms);
-    call_run(c);
+    CALL(s, cancel, fn, ctx, ARG_TEXT("id", id), ARG_INT("retention", s->config.retention_ms));
 }
 
 void store_tile_states(struct store *s, const char *id, int64_t from, int64_t to, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_tile_states, id, fn, ctx);
-
-    call_int(c, from);
-    call_int(c, to);
-    call_run(c);
+    CALL(s, tile_states, fn, ctx, ARG_TEXT("id", id), ARG_INT("from", from), ARG_INT("to", to));
 }
 
 void store_discard(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    call_run(call_about(s, SCRIPT_discard, id, fn, ctx));
+    CALL(s, discard, fn, ctx, ARG_TEXT("id", id));
 }
 
 void store_lend(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_lend, id, fn, ctx);
-
-    call_text(c, sender ? sender : "");
-    call_run(c);
+    CALL(s, lend, fn, ctx, ARG_TEXT("id", id), ARG_TEXT("sender", sender));
 }
 
 void store_mark_fetched(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_discard, id, fn, ctx);
-
-    call_int(c, s->config.fetched_max);
-    call_run(c);
+    CALL(s, discard, fn, ctx, ARG_TEXT("id", id), ARG_INT("fetched_max", s->config.fetched_max));
 }
 
 void store_reclaim_disk(struct store *s, int64_t needed, int64_t wanted, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_reclaim, fn, ctx);
-
-    call_text(c, "disk");
-    call_int(c, needed);
-    call_int(c, wanted);
-    call_int(c, 1);
-    call_run(c);
+    CALL(s, reclaim, fn, ctx, ARG_TEXT("verb", "disk"), ARG_INT("needed", needed), ARG_INT("wanted", wanted));
 }
 
-void store_why(struct store *s, const char *id, store_fn *fn, void *ctx)
-{
-    call_run(call_about(s, SCRIPT_why, id, fn, ctx));
-}
+void store_why(struct store *s, const char *id, store_fn *fn, void *ctx) { CALL(s, why, fn, ctx, ARG_TEXT("id", id)); }
 
 void store_why_gone(struct store *s, const char *id, const char *sender, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_why_gone, id, fn, ctx);
-
-    call_text(c, sender ? sender : "");
-    call_run(c);
+    CALL(s, why_gone, fn, ctx, ARG_TEXT("id", id), ARG_TEXT("sender", sender));
 }
 
 void store_retry(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    call_run(call_about(s, SCRIPT_retry, id, fn, ctx));
+    CALL(s, retry, fn, ctx, ARG_TEXT("id", id));
 }
 
 void store_retry_unless_in_place(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_retry, id, fn, ctx);
-
-    call_text(c, "foreign");
-    call_run(c);
+    CALL(s, retry, fn, ctx, ARG_TEXT("id", id), ARG_FLAG("is_foreign", true));
 }
 
 void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
@@ -393,38 +352,21 @@ void store_spent(struct store *s, int count, store_fn *fn, void *ctx)
 void store_list(struct store *s, const char *filter, int64_t limit, int64_t after, const char *after_id, store_fn *fn,
                 void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_list, fn, ctx);
-
-    call_int(c, limit);
-    call_int(c, LIST_CHUNK);
-    call_text(c, filter);
-    call_int(c, after);
-    call_text(c, after_id);
-    call_run(c);
+    CALL(s, list, fn, ctx, ARG_INT("limit", limit), ARG_INT("chunk", LIST_CHUNK), ARG_TEXT("filter", filter),
+         ARG_INT("position", after), ARG_TEXT("last_id", after_id));
 }
 
 void store_counts(struct store *s, const char *filter, int64_t after, const char *after_id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_counts, fn, ctx);
-
-    call_int(c, LIST_CHUNK);
-    call_text(c, filter);
-    call_int(c, after);
-    call_text(c, after_id);
-    call_run(c);
+    CALL(s, counts, fn, ctx, ARG_INT("chunk", LIST_CHUNK), ARG_TEXT("filter", filter), ARG_INT("position", after),
+         ARG_TEXT("last_id", after_id));
 }
 
 void store_outcomes(struct store *s, const char *filter, const char *kind, int64_t after, const char *after_id,
                     store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_outcomes, fn, ctx);
-
-    call_int(c, LIST_CHUNK);
-    call_text(c, filter);
-    call_int(c, after);
-    call_text(c, after_id);
-    call_text(c, kind);
-    call_run(c);
+    CALL(s, outcomes, fn, ctx, ARG_TEXT("kind", kind), ARG_INT("chunk", LIST_CHUNK), ARG_TEXT("filter", filter),
+         ARG_INT("position", after), ARG_TEXT("last_id", after_id));
 }
 
 static struct call *call_audit(struct store *s, const char *what, store_fn *fn, void *ctx)

@@ -6,23 +6,13 @@
 void store_bulk_begin(struct store *s, const char *id, const char *verb, const char *filter, bool is_dry, store_fn *fn,
                       void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_bulk, fn, ctx);
-
-    call_text(c, id);
-    call_int(c, s->config.retention_ms);
-    call_text(c, verb);
-    call_text(c, filter);
-    call_int(c, is_dry);
-    call_run(c);
+    CALL(s, bulk, fn, ctx, ARG_TEXT("id", id), ARG_INT("retention", s->config.retention_ms), ARG_TEXT("verb", verb),
+         ARG_TEXT("filter", filter), ARG_FLAG("is_dry", is_dry));
 }
 
 void store_bulk_get(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_bulk, fn, ctx);
-
-    call_text(c, id);
-    call_int(c, s->config.retention_ms);
-    call_run(c);
+    CALL(s, bulk, fn, ctx, ARG_TEXT("id", id));
 }
 
 void store_pause(struct store *s, const char *kind, bool is_paused, store_fn *fn, void *ctx)
@@ -32,31 +22,19 @@ void store_pause(struct store *s, const char *kind, bool is_paused, store_fn *fn
 
 void store_callback_take(struct store *s, int64_t count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_callback_take, fn, ctx);
-
-    call_int(c, count);
-    call_run(c);
+    CALL(s, callback_take, fn, ctx, ARG_INT("count", count));
 }
 
 void store_callback_done(struct store *s, const char *key, const char *mark, int64_t wait_ms, const char *called,
                          store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_callback_done, fn, ctx);
-
-    call_text(c, key);
-    call_text(c, mark);
-    call_int(c, wait_ms);
-    call_text(c, called);
-    call_run(c);
+    CALL(s, callback_done, fn, ctx, ARG_TEXT("key", key), ARG_TEXT("mark", mark), ARG_INT("wait_ms", wait_ms),
+         ARG_TEXT("called", called));
 }
 
 void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_callback_pause, fn, ctx);
-
-    call_text(c, receiver);
-    call_int(c, pause_ms);
-    call_run(c);
+    CALL(s, callback_pause, fn, ctx, ARG_TEXT("receiver", receiver), ARG_INT("pause_ms", pause_ms));
 }
 
 void store_environments(struct store *s, const char *pool, store_fn *fn, void *ctx)
@@ -66,11 +44,7 @@ void store_environments(struct store *s, const char *pool, store_fn *fn, void *c
 
 void store_reuse(struct store *s, const char *key, const char *etag, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_reuse, fn, ctx);
-
-    call_text(c, key);
-    call_text(c, etag);
-    call_run(c);
+    CALL(s, reuse, fn, ctx, ARG_TEXT("key", key), ARG_TEXT("etag", etag));
 }
 
 static void call_words(struct store *s, enum script script, const char *const words[], store_fn *fn, void *ctx)
@@ -87,9 +61,12 @@ void store_schedule(struct store *s, const char *const words[], store_fn *fn, vo
     call_words(s, SCRIPT_schedule, words, fn, ctx);
 }
 
-void store_objects(struct store *s, const char *const words[], store_fn *fn, void *ctx)
+void store_objects(struct store *s, const struct store_objects *call, store_fn *fn, void *ctx)
 {
-    call_words(s, SCRIPT_objects, words, fn, ctx);
+    CALL(s, objects, fn, ctx, ARG_TEXT("verb", call->verb), ARG_TEXT("id", call->id), ARG_TEXT("fence", call->fence),
+         ARG_TEXT("copy", call->copy), ARG_TEXT("unpinned", call->unpinned), ARG_TEXT("pinned", call->pinned),
+         ARG_TEXT("object", call->object), ARG_TEXT("upload", call->upload), ARG_TEXT("idem", call->idem),
+         ARG_TEXT("digest", call->digest));
 }
 
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx)

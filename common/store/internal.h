@@ -92,6 +92,7 @@ struct call {
     void         *ctx;
     struct lease *lease;                 /* claim */
     char          subject[JOB_ID_BYTES]; /* job id, or kind, for logs and replays */
+    char          verb[16];              /* of a request that has one */
     char          kind[KIND_BYTES];      /* of a member: it may be cancelled by this; else "" */
 
     enum held_rule held_rule;
@@ -195,7 +196,7 @@ void pack_chars(struct buf *out, const void *chars);
 void pack_text(struct buf *out, const void *pointer);
 void pack_map(struct buf *out, const struct argument *arguments);
 
-/* A new call. The text `id`, if it has one, is its subject. */
+/* A new call. The text `id`, if it has one, is its subject; `verb` is noted for wait.c. */
 struct call *call_request(struct store *s, enum script script, store_fn *fn, void *ctx,
                           const struct argument *arguments);
 #define CALL(s, script, fn, ctx, ...) call_run(call_request(s, SCRIPT_##script, fn, ctx, ARGS(__VA_ARGS__)))

@@ -263,47 +263,6 @@ static int64_t count_at(const redisReply *r, size_t i)
     return text ? strtoll(text, NULL, 10) : integer_at(r, i);
 }
 
-/* Where a list goes on, and how many entries of two elements each came with it. */
-static bool read_page(const redisReply *r, struct store_reply *reply, size_t *count)
-{
-    reply->has_more = integer_at(r, 1) == 1;
-    reply->position = count_at(r, 2);
-    reply->last_id = text_at(r, 3);
-    *count = r->elements < 4 ? 0 : (r->elements - 4) / 2;
-    return reply->last_id && r->elements % 2 == 0;
-}
-
-/* id and record alternate from element `from` on; of one that has expired there is no record. */
-static bool read_records(const redisReply *r, size_t from, struct reply_parts *out)
-{
-    size_t count = (r->elements - from) / 2;
-
-    out->records = xcalloc(count, sizeof *out->records);
-    for (size_t i = 0; i < count; i++) {
-        const redisReply *record = r->element[from + 2 * i + 1];
-        const char       *id = text_at(r, from + 2 * i);
-
-        if (!id)
-            return false;
-        if (record->type == REDIS_REPLY_NIL) {
-            snprintf(out->records[i].id, sizeof out->records[i].id, "%s", id);
-            out->records[i].state = JOB_STATE_COUNT;
-        } else if (!read_record(id, record, &out->records[i])) {
-            return false;
-        }
-    }
-    out->reply.records = out->records;
-    out->reply.record_count = count;
-    return true;
-}
-
-static bool read_list(const redisReply *r, struct reply_parts *out)
-{
-    size_t count;
-
-    return read_page(r, &out->reply, &count) && read_records(r, 4, out);
-}
-
 static bool read_text(const redisReply *r, size_t i, struct store_reply *reply)
 {
     reply->data = text_at(r, i);
@@ -380,15 +339,6 @@ static bool read_beat(const redisReply *r, struct reply_parts *out)
     return out->reply.workers >= 0 && read_text(r, 2, &out->reply);
 }
 
-static bool read_bulk(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.bulk = &out->bulk;
-    out->bulk =
-        (struct store_bulk){text_at(r, 4),    integer_at(r, 5) == 1, integer_at(r, 1) == 1, integer_at(r, 2),
-                            integer_at(r, 3), integer_at(r, 6),      text_at(r, 7),         integer_at(r, 8) == 1};
-    return out->bulk.verb != NULL;
-}
-
 static bool read_advice(const redisReply *r, struct reply_parts *out)
 {
     out->reply.wait_ms = integer_at(r, 1);
@@ -397,26 +347,7 @@ static bool read_advice(const redisReply *r, struct reply_parts *out)
     return out->reply.wait_ms >= 0 && out->reply.advice >= 0;
 }
 
-static bool read_output(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.has_no_output = integer_at(r, 3) == 1;
-    return read_subject(r, out);
-}
-
 static bool read_name_list(const redisReply *r, struct reply_parts *out) { return read_names(r, 1, out); }
-
-static bool read_tile_states(const redisReply *r, struct reply_parts *out)
-{
-    return read_subject(r, out) && read_names(r, 3, out);
-}
-
-static bool read_data_page(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.has_more = integer_at(r, 1) == 1;
-    out->reply.position = count_at(r, 2);
-    out->reply.last_id = text_at(r, 3);
-    return out->reply.last_id && read_text(r, 4, &out->reply);
-}
 
 static bool read_task(const redisReply *r, struct reply_parts *out)
 {
@@ -556,7 +487,29 @@ static bool as_record(const redisReply *r, void *to)
     return read_record(out->subject, r, &out->record);
 }
 
-static bool as_records(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_records(r, 0, to); }
+/* id and record alternate; of one that has expired there is no record. */
+static bool as_records(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+    size_t              count = r->elements / 2;
+
+    out->reply.records = out->records = xcalloc(count, sizeof *out->records);
+    out->reply.record_count = count;
+    for (size_t i = 0; i < count; i++) {
+        const redisReply *record = r->element[2 * i + 1];
+        const char       *id = text_at(r, 2 * i);
+
+        if (!id)
+            return false;
+        if (record->type == REDIS_REPLY_NIL) {
+            snprintf(out->records[i].id, sizeof out->records[i].id, "%s", id);
+            out->records[i].state = JOB_STATE_COUNT;
+        } else if (!read_record(id, record, &out->records[i])) {
+            return false;
+        }
+    }
+    return r->type == REDIS_REPLY_ARRAY;
+}
 
 static bool as_fences(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_fences(r, to); }
 
@@ -582,6 +535,21 @@ static bool as_groups(const redisReply *r, void *to)
         if (!read_fields(r->element[i], group_fields, &out->groups[i]))
             return false;
     return r->type == REDIS_REPLY_ARRAY;
+}
+
+#define OF_BULK(member) PLAIN(#member, struct store_bulk, member)
+static const struct field bulk_fields[] = {
+    OF_BULK(verb),    OF_BULK(is_dry),   OF_BULK(has_ended), OF_BULK(jobs),
+    OF_BULK(refused), OF_BULK(begun_ms), OF_BULK(reason),    OF_BULK(is_not_owner),
+    {},
+};
+
+static bool as_bulk(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.bulk = &out->bulk;
+    return read_fields(r, bulk_fields, &out->bulk);
 }
 
 static const struct field end_fields[] = {
@@ -626,10 +594,12 @@ static const struct field reply_fields[] = {
     {"group", 0, as_group},
     {"groups", 0, as_groups},
     {"ends", 0, as_ends},
+    {"bulk", 0, as_bulk},
     OF_REPLY(has_more),
     OF_REPLY(position),
     OF_REPLY(last_id),
     OF_REPLY(has_forgotten),
+    OF_REPLY(has_no_output),
     OF_REPLY(must_wait),
     OF_REPLY(wait_ms),
     OF_REPLY(now_ms),

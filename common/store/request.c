@@ -73,6 +73,8 @@ struct call *call_request(struct store *s, enum script script, store_fn *fn, voi
     for (const struct argument *a = arguments; a->name; a++)
         if (strcmp(a->name, "id") == 0 && a->value)
             snprintf(c->subject, sizeof c->subject, "%s", (const char *)a->value);
+        else if (strcmp(a->name, "verb") == 0)
+            snprintf(c->verb, sizeof c->verb, "%s", (const char *)a->value);
     buf_reserve(&request, 256);
     pack_map(&request, arguments);
     call_bytes(c, request.data, request.len);

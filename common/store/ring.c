@@ -134,14 +134,11 @@ static void add(struct store *s, const struct call *c, enum known known)
 /* Transitions whose replay says more than the call did. created_ms: the job's, or 0 if it is not known. */
 static void add_cancel(struct store *s, const struct call *c, const char *kind, int64_t created_ms)
 {
-    struct call *replay = call_new(s, SCRIPT_cancel, NULL, NULL);
+    struct call *replay = call_request(s, SCRIPT_cancel, NULL, NULL,
+                                       ARGS(ARG_TEXT("id", c->subject), ARG_INT("retention", s->config.retention_ms),
+                                            ARG_TEXT("seen", s->epoch_text), ARG_TEXT("kind", kind),
+                                            ARG_INT_IF(created_ms, "created", created_ms)));
 
-    call_text(replay, c->subject);
-    call_int(replay, s->config.retention_ms);
-    call_text(replay, s->epoch_text);
-    call_text(replay, kind);
-    if (created_ms)
-        call_int(replay, created_ms);
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }
@@ -270,9 +267,8 @@ static void keep_retry(struct store *s, const struct call *c, const struct reply
 
     if (parts->reply.answer != STORE_OK)
         return;
-    replay = call_new(s, SCRIPT_retry, NULL, NULL);
-    call_text(replay, c->subject);
-    call_int(replay, parts->reply.record->fence);
+    replay = call_request(s, SCRIPT_retry, NULL, NULL,
+                          ARGS(ARG_TEXT("id", c->subject), ARG_INT("fence", parts->reply.record->fence)));
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }
@@ -297,6 +293,7 @@ static void keep_bulk(struct store *s, const struct call *c, const struct reply_
     if (parts->reply.answer != STORE_OK || parts->reply.bulk->begun_ms <= 0 || parts->reply.bulk->is_dry)
         return;
     replay = call_again(s, c);
+    call_text(replay, "begun");
     call_int(replay, parts->reply.bulk->begun_ms);
     add(s, replay, KNOWN_NONE);
     call_free(replay);

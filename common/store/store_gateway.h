@@ -204,8 +204,11 @@ void store_group_states(struct store *s, const char *id, enum store_members part
 /* words: a verb of join.lua and its arguments, ended by NULL. Answers OK with items. */
 void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
 
-/* The same for objects.lua. Also STALE. */
-void store_objects(struct store *s, const char *const words[], store_fn *fn, void *ctx);
+/* A verb of objects.lua and its arguments; the others are NULL. Answers OK, with items for some verbs; STALE, GONE. */
+struct store_objects {
+    const char *verb, *id, *fence, *copy, *unpinned, *pinned, *object, *upload, *idem, *digest;
+};
+void store_objects(struct store *s, const struct store_objects *call, store_fn *fn, void *ctx);
 
 /* ---- callbacks and schedules ---- */
 

@@ -63,7 +63,7 @@ static enum wait_need wait_pull(const struct call *c, const struct store_reply *
 
 static enum wait_need wait_objects(const struct call *c, const struct store_reply *reply)
 {
-    return has_verb(c, "broken") ? wait_if_items(c, reply) : WAIT_REQUIRED;
+    return strcmp(c->verb, "broken") == 0 ? wait_if_items(c, reply) : WAIT_REQUIRED;
 }
 
 /* The gateways' own polls promise nothing. */

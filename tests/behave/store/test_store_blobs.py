@@ -18,15 +18,14 @@ def test_a_result_may_be_a_blob(store):
     record = store.record(job)
     assert (record["blob"], record["bytes"], record["verified"]) == ("the-blob", "12345", CHECK % 0.25)
     assert "out" not in record and not store.r.exists(f"out:{job.id}")
-    word, fields, data = store.call("get", job.id, 0, 1)
-    assert word == "ok" and data is None
+    assert store.result(job).data is None
 
 
 def test_an_inline_result_may_be_verified(store):
     job = make_pending(store)
     assert store.finish(store.leased(job), b"r", 0, CHECK % 1) == "ok"
     assert store.record(job)["verified"] == CHECK % 1
-    assert store.call("get", job.id, 0, 1)[2] == "r"
+    assert store.result(job).data == "r"
     assert "verified" not in store.record(finished(store))
 
 
@@ -91,7 +90,7 @@ def test_an_input_is_needed_while_a_failed_job_can_be_retried(store):
     store.fail(store.leased(poor), "permanent", kept_max=0)
     store.fail(store.leased(job), "permanent")
     assert needed(store, A) == [A] and DAY - 5000 < store.ttl(f"blob:{A}") <= DAY
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     assert store.ttl(f"blob:{A}") == -1
     store.finish(store.leased(job, copy="2"))
     assert needed(store, A) == []
@@ -158,14 +157,15 @@ def spent(store, count=100):
 @pytest.mark.parametrize("size, with_pull", [(5, 0), (5000, 0), (64, 1)])
 def test_a_discarded_result_leaves_its_record(store, size, with_pull):
     job = make_pending(store)
-    assert store.call("discard", job.id)[0] == "refused" and store.call("discard", str(uuid.uuid4())) == "gone"
+    assert store.ask("discard", id=job.id) == "refused" and store.ask("discard", id=str(uuid.uuid4())) == "gone"
     store.finish(store.leased(job), b"r" * size, with_pull)
     for _ in range(2):
-        assert store.call("discard", job.id)[0] == "ok"
+        assert store.ask("discard", id=job.id) == "ok"
     record = store.record(job)
     assert record["state"] == "completed" and record["bytes"] == str(size)
     assert ("out" in record) == bool(with_pull) and not store.r.exists(f"out:{job.id}") and 0 < store.ttl(f"job:{job.id}") <= DAY
-    assert len(store.call("get", job.id, 0, 1)) == len(store.call("read", job.id, 1)) == 2 and spent(store) == []
+    assert list(vars(store.result(job))) == list(vars(store.ask("read", id=job.id, with_result=True))) == ["record"]
+    assert spent(store) == []
     assert store.pull() == ({job.id: "r" * size} if with_pull else {}), "who pulls gets what he got before"
 
 
@@ -174,7 +174,7 @@ def test_the_blob_of_a_discarded_result_stays_while_a_job_needs_it(store):
     name = f"{job.id}-5"
     store.finish(store.leased(job), b"", 0, "", name, 9000)
     reader = make_pending(store, refs=json.dumps({"blobs": [name]}))
-    store.call("discard", job.id)
+    store.ask("discard", id=job.id)
     assert spent(store) == [] and needed(store, name) == [name]
     store.finish(store.leased(reader))
     assert needed(store, name) == []
@@ -186,9 +186,9 @@ def test_the_tiles_of_a_discarded_product_are_spent(store, group):
     members = group.relay()
     for member in members.values():
         finish_member(store, member)
-    assert store.call("discard", members[0].id)[0] == "refused"
+    assert store.ask("discard", id=members[0].id) == "refused"
     names = {f"{group.parent.id}-{number}-{fence}" for number, fence in group.sealed().items()}
-    assert store.call("discard", group.parent.id)[0] == "ok" and len(names) == 3
+    assert store.ask("discard", id=group.parent.id) == "ok" and len(names) == 3
     assert set(spent(store, 2)) | set(spent(store)) == names and needed(store, *names) == []
 
 
@@ -198,7 +198,7 @@ def test_where_memory_is_short_the_oldest_fetched_records_go_first(store):
         store.finish(store.leased(job), b"r" * 100)
         store.r.hset(f"job:{job.id}", "finished", store.now() - age * 1000)
         if is_fetched:
-            store.call("discard", job.id)
+            store.ask("discard", id=job.id)
         return job
 
     old, young, unfetched = completed(121, idem="key", digest="d"), completed(100), completed(5000, False)
@@ -207,7 +207,7 @@ def test_where_memory_is_short_the_oldest_fetched_records_go_first(store):
     store.call("overdue", "g1", DAY, 1)
     assert not store.record(old) and not store.r.exists("idem:key") and store.r.zscore("jobs", old.id) is None
     assert store.state(young) == store.state(unfetched) == "completed"
-    assert store.call("get", unfetched.id, 0, 1)[2] == "r" * 100
+    assert store.result(unfetched).data == "r" * 100
     store.audit()
 
 
@@ -237,7 +237,7 @@ def test_what_came_with_a_failed_job_stays_for_a_retry(store):
     job = with_own(store, B)
     store.fail(store.leased(job), "permanent")
     assert store.r.zscore("spent", B) > store.now() + DAY - 5000 and spent(store) == []
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     assert spent(store) == []
     store.finish(store.leased(job, copy="2"))
     assert spent(store) == [B]

@@ -136,14 +136,14 @@ def test_a_replayed_finish_completes_only_the_jobs_that_it_completed_before(stor
     bundle = Bundle(store, cancelled, completed)
     bundle.accept()
     before = store.snapshot()
-    store.call("cancel", cancelled.id, DAY)
+    store.cancel(cancelled)
     known = bundle.finish()
     assert known[0] == "ga" and bundle.finish()[0] == "go"
     store.roll_back(before)
     store.new_epoch()
     bundle.finish(*known)
     assert states(store, cancelled, completed) == ["pending", "completed"], "the gateway replays the cancel"
-    store.call("cancel", cancelled.id, DAY, bundle.epoch, KIND)
+    store.cancel(cancelled, bundle.epoch, KIND)
     assert states(store, cancelled) == ["cancelled"]
 
 

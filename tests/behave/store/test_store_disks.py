@@ -135,4 +135,4 @@ def test_why_a_job_was_passed_on_applies_to_all_jobs_of_its_listed_command(store
                 "unfit_ms": DAY, "disks": SOUND}
     sentence = store.call("unfit", "job", '{"command":"blast"}', "w", "w", json.dumps(question))[3]
     assert "blast" in sentence
-    assert json.loads(store.call("why", "next")[2])["unfit"] == sentence
+    assert json.loads(store.ask("why", id="next").data)["unfit"] == sentence

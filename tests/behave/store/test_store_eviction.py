@@ -45,7 +45,7 @@ def pass_time(store, ms=2 * MINUTE):
 
 def refuse(store):
     """Frees all that a refused call can."""
-    while store.call("reclaim", "redis")[1]:
+    while store.reclaim_memory():
         pass
 
 
@@ -77,12 +77,12 @@ def test_pulled_result__goes_only_for_a_refusal_and_two_minutes_after_the_pull(s
     pass_time(store, MINUTE)
     tidy(store, is_short=1)
     store.call("trim_surplus", 30 * DAY, DAY, DAY, 0, 0, 0, 1)
-    assert store.call("get", pulled.id, 0, 1)[2] == RESULT
+    assert store.result(pulled).data == RESULT
     refuse(store)
     assert are_kept(store, pulled, unpulled) == [False, True]
     assert take_log(store) == [[pulled.id, "pulled", "Redis was short of memory"]] and not take_log(store)
-    assert "was evicted because Redis" in store.call("why_gone", pulled.id)[1]
-    assert store.call("why_gone", timed_id(store.now())) == "gone"
+    assert "was evicted because Redis" in store.ask("why_gone", id=pulled.id).data
+    assert store.ask("why_gone", id=timed_id(store.now())) == "gone"
 
 
 def test_cause__is_told_to_no_other_sender(store):
@@ -91,8 +91,8 @@ def test_cause__is_told_to_no_other_sender(store):
     store.pull()
     pass_time(store)
     refuse(store)
-    assert "was evicted because Redis" in store.call("why_gone", job.id, "ann")[1]
-    assert store.call("why_gone", job.id, "bob") == "gone"
+    assert "was evicted because Redis" in store.ask("why_gone", id=job.id, sender="ann").data
+    assert store.ask("why_gone", id=job.id, sender="bob") == "gone"
     take_log(store)
     refuse(store)
     assert not store.r.exists("work:evicted:senders")
@@ -110,7 +110,7 @@ def test_nearly_full_redis__gives_up_nothing_that_comes_after_pulled_results(sto
     many_done(store, 300)
     store.pull(1000)
     pass_time(store)
-    store.call("reclaim", "redis")
+    store.reclaim_memory()
     tidy(store, is_short=1)
     assert store.r.zcard(f"work:removed:{KIND}") + store.r.zcard("jobs") == 300 > store.r.zcard("jobs") > 0
 
@@ -125,7 +125,7 @@ def test_pulled_job__stays_while_it_is_in_use(store, use):
     store.pull()
     pass_time(store)
     refuse(store)
-    assert store.call("get", job.id, 0, 1)[2] == RESULT
+    assert store.result(job).data == RESULT
     store.cancel(other)
     store.r.delete("callbacks")
     pass_time(store)
@@ -135,7 +135,7 @@ def test_pulled_job__stays_while_it_is_in_use(store, use):
 
 def test_deleted_result__keeps_its_record_for_the_callback(store):
     job = done(store)
-    store.call("discard", job.id)
+    store.ask("discard", id=job.id)
     store.r.zadd("callbacks", {f"job:{job.id}": 1})
     for is_kept in True, False:
         pass_time(store)
@@ -152,7 +152,7 @@ def test_result_that_left_the_set_for_pulls_without_a_pull__stays(store):
         tidy(store, is_short=1)
         pass_time(store)
         refuse(store)
-    assert store.call("get", job.id, 0, 1)[2] == RESULT
+    assert store.result(job).data == RESULT
 
 
 def test_replayed_pull__lets_its_results_go_too(store):
@@ -163,7 +163,7 @@ def test_replayed_pull__lets_its_results_go_too(store):
     store.new_epoch()
     store.call("pulled", KIND, 10, "", DAY, job.id, RESULT)
     pass_time(store)
-    assert store.call("reclaim", "redis") == ["ok", 1] and not store.state(job)
+    assert store.reclaim_memory() and not store.state(job)
     assert store.claim(job) == "gone", "a message that is left must not run it again"
 
 
@@ -190,8 +190,8 @@ def test_evicted_jobs__leave_nothing_that_grows(store):
 
     (first, size), (_, later_size) = evict(10), evict(1500)
     assert later_size < size + 200
-    assert "or was evicted: because Redis" in store.call("why_gone", first)[1]
-    assert store.call("why_gone", timed_id(store.now() + MINUTE)) == "gone"
+    assert "or was evicted: because Redis" in store.ask("why_gone", id=first).data
+    assert store.ask("why_gone", id=timed_id(store.now() + MINUTE)) == "gone"
 
 
 @pytest.mark.not_core

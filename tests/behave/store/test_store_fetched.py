@@ -23,7 +23,7 @@ def completed(store, size, place="redis", age_s=0):
 
 
 def mark(store, job, limit=PLENTY):
-    assert store.call("discard", job.id, limit)[0] == "ok"
+    assert store.ask("discard", id=job.id, fetched_max=limit) == "ok"
     return job
 
 
@@ -33,7 +33,7 @@ def fetched(store, *how, **more):
 
 def kept(store, *jobs):
     """Returns for each job whether it still has its result."""
-    return [len(store.call("get", job.id, 0, 1)) == 3 for job in jobs]
+    return [hasattr(store.result(job), "data") for job in jobs]
 
 
 def total(store):
@@ -45,10 +45,10 @@ def spent(store):
 
 
 def test_only_a_completed_job_can_be_marked(store):
-    assert store.call("discard", make_pending(store).id, PLENTY)[0] == "refused"
-    assert store.call("discard", str(uuid.uuid4()), PLENTY) == "gone"
+    assert store.ask("discard", id=make_pending(store).id, fetched_max=PLENTY) == "refused"
+    assert store.ask("discard", id=str(uuid.uuid4()), fetched_max=PLENTY) == "gone"
     removed = completed(store, 100)
-    store.call("discard", removed.id)
+    store.ask("discard", id=removed.id)
     assert kept(store, mark(store, removed)) == [False] and not store.r.keys("out:*")
 
 
@@ -57,9 +57,9 @@ def test_a_result_counts_once_until_it_is_removed(store, size, place):
     other, job = fetched(store, 70, place), fetched(store, size, place)
     mark(store, job)
     assert kept(store, job) == [True] and total(store) == 70 + size and not spent(store)
-    store.call("discard", job.id)
+    store.ask("discard", id=job.id)
     assert kept(store, other, job) == [True, False] and total(store) == 70
-    store.call("discard", other.id)
+    store.ask("discard", id=other.id)
     assert not store.r.keys("out:*")
 
 
@@ -93,11 +93,11 @@ def test_reclaim_of_disk_drops_the_oldest_results_that_no_job_needs(store):
     inline, unmarked = fetched(store, 5000), completed(store, 100, "disk")
     jobs = [fetched(store, 100, "disk") for _ in range(4)]
     make_pending(store, refs=json.dumps({"blobs": [jobs[0].blob]}))
-    assert store.call("reclaim", "disk", 401, 500) == ["ok", 0], "all of them would not be enough"
-    assert store.call("reclaim", "disk", 150, 150) == ["ok", 1, jobs[1].blob, jobs[2].blob]
-    assert sorted(store.call("reclaim", "disk", 0, 0)[2:]) == sorted([jobs[1].blob, jobs[2].blob]), "not deleted yet"
-    assert store.call("reclaim", "disk", 0, PLENTY) == ["ok", 1, jobs[3].blob]
-    assert store.call("reclaim", "disk", 0, PLENTY)[:2] == ["ok", 0]
+    assert store.reclaim_disk(401, 500) == (False, []), "all of them would not be enough"
+    assert store.reclaim_disk(150, 150) == (True, [jobs[1].blob, jobs[2].blob])
+    assert sorted(store.reclaim_disk(0, 0)[1]) == sorted([jobs[1].blob, jobs[2].blob]), "not deleted yet"
+    assert store.reclaim_disk(0, PLENTY) == (True, [jobs[3].blob])
+    assert not store.reclaim_disk(0, PLENTY)[0]
     assert kept(store, inline, unmarked, *jobs) == [True, True, True, False, False, False]
     assert spent(store) == {job.blob for job in jobs[1:]}, "in case the caller dies"
 
@@ -108,11 +108,11 @@ def test_a_product_in_tiles_is_marked_and_dropped_as_a_whole(store):
     tiles = product.relay()
     for tile in tiles.values():
         finish_member(store, tile)
-    assert store.call("discard", tiles[0].id, PLENTY)[0] == "refused"
+    assert store.ask("discard", id=tiles[0].id, fetched_max=PLENTY) == "refused"
     mark(store, product.parent)
     assert kept(store, product.parent) == [True] and total(store) == int(store.record(product.parent)["bytes"])
     names = {f"{product.parent.id}-{number}-{fence}" for number, fence in product.sealed().items()}
-    assert set(store.call("reclaim", "disk", 0, 1)[2:]) == names and len(names) == 3
+    assert set(store.reclaim_disk(0, 1)[1]) == names and len(names) == 3
     assert kept(store, product.parent) == [False] and total(store) == 0
 
 
@@ -120,9 +120,9 @@ def test_reclaim_of_memory_drops_only_fetched_results(store):
     unmarked = completed(store, 5000, age_s=500)
     old, young = fetched(store, 9000, "disk", age_s=500), fetched(store, 9000, "disk")
     inline = fetched(store, 5000)
-    assert store.call("reclaim", "redis") == ["ok", 1]
+    assert store.reclaim_memory()
     assert kept(store, inline, old) == [False, True]
-    assert [store.call("reclaim", "redis")[1] for _ in range(4)] == [1, 1, 1, 0]  # result, record, id
+    assert [store.reclaim_memory() for _ in range(4)] == [True, True, True, False]  # result, record, id
     assert not store.record(old) and spent(store) == {old.blob}
     assert kept(store, unmarked, young) == [True, True] and store.state(inline) == "completed"
 

@@ -7,7 +7,7 @@ import uuid
 import pytest
 
 from store_scripts import (  # noqa: F401  (some are fixtures)
-    CHECK, DAY, KIND, Group, Job, expire_lease, finish_member, group, server, store)
+    CHECK, DAY, KIND, Group, Job, by_name, expire_lease, finish_member, group, server, store)
 
 # ---- the life of a group --------------------------------------------------------
 
@@ -24,7 +24,7 @@ def test_a_group_lives_from_split_to_the_result_of_all_members(store, group):
     assert (record["state"], record["done"], record["progress"]) == ("completed", "3", "1")
     assert (record["type"], record["bytes"], record["verified"]) == ("application/x-npy", "4000", CHECK % 0.5)
     assert record["started"] == str(lease.started) and int(record["finished"]) >= lease.started
-    assert [int(f) for f in store.call("get", group.parent.id, 0, 1)[2]] == [fences[n] for n in range(3)]
+    assert [int(f) for f in store.result(group.parent).fences] == [fences[n] for n in range(3)]
     assert not store.r.exists(f"in:{group.parent.id}", f"open:{group.parent.id}")
     for key in ("job:", "group:", "sealed:"):
         assert 0 < store.ttl(key + group.parent.id) <= DAY
@@ -215,7 +215,7 @@ def test_a_parent_may_end_in_one_piece_after_all(store, group):
     assert store.finish(lease, b"", 0, "", "whole", 77) == "ok"
     record = group.record()
     assert record["blob"] == "whole" and "total" not in record and "layout" not in record
-    assert store.call("get", group.parent.id, 0, 1)[2] is None
+    assert {name for name, value in vars(store.result(group.parent)).items() if value is not None} == {"record"}
     assert not store.r.exists(f"in:{group.parent.id}")
 
 
@@ -273,7 +273,7 @@ def test_the_input_of_a_failed_group_is_kept_within_the_bound(store, group):
     store.fail(store.leased(group.relay()[0]), "permanent", kept_max=5)
     assert group.record()["input"] == "0" and store.kept() == 0
     assert not store.r.exists(f"in:{group.parent.id}")
-    assert store.call("retry", group.parent.id) == "no-input"
+    assert store.ask("retry", id=group.parent.id) == "no-input"
 
 
 def test_a_member_that_is_lost_too_often_fails_its_parent(store, group):
@@ -295,7 +295,7 @@ def test_members_of_a_cancelled_parent_are_cancelled_at_their_claim(store, group
         lease = store.leased(member)
     if state == "retrying":
         store.fail(lease)
-    assert store.cancel(group.parent)[0] == "ok"
+    assert store.cancel(group.parent) == "ok"
     assert store.claim(member, "w9", copy="another")[0] == "terminal"
     assert store.state(member) == "cancelled" and not store.r.exists(f"in:{member.id}")
     if state == "in-progress":
@@ -323,11 +323,11 @@ def test_what_a_member_brings_after_the_end_is_there_for_a_retry(store, group):
 def test_a_member_is_neither_cancelled_nor_retried_alone(store, group):
     group.split()
     members = group.relay()
-    word, record = store.call("cancel", members[0].id, DAY)
-    assert word == "refused" and record[record.index("parent") + 1] == group.parent.id
+    answer = store.cancel(members[0])
+    assert answer == "refused" and by_name(answer.record)["parent"] == group.parent.id
     store.fail(store.leased(members[0]), "permanent")
-    assert store.call("retry", members[0].id)[0] == "refused"
-    assert store.call("cancel", members[1].id, DAY)[0] == "ok", "its group has ended"
+    assert store.ask("retry", id=members[0].id) == "refused"
+    assert store.cancel(members[1]) == "ok", "its group has ended"
     assert store.claim(members[2])[5] == "cancelled"
 
 
@@ -338,7 +338,7 @@ def retried(store, group):
     members = group.relay()
     done = finish_member(store, members[0])
     store.fail(store.leased(members[1]), "permanent")
-    assert store.call("retry", group.parent.id)[0] == "ok"
+    assert store.ask("retry", id=group.parent.id) == "ok"
     return members, done
 
 
@@ -365,7 +365,7 @@ def test_a_member_of_an_older_round_is_stopped_and_cannot_fail_the_new_one(store
     old = group.relay()
     running, failing = store.leased(old[2]), store.leased(old[0])
     store.fail(store.leased(old[1]), "permanent")
-    store.call("retry", group.parent.id)
+    store.ask("retry", id=group.parent.id)
     group.split()
     assert store.renew(running) == "cancelled"
     assert store.fail(failing, "permanent") == "failed"
@@ -380,11 +380,11 @@ def test_a_retry_of_a_retry_is_a_third_round(store, group):
     group.split()
     second = group.relay()
     store.fail(store.leased(second[1]), "permanent")
-    assert store.call("retry", group.parent.id)[0] == "ok"
+    assert store.ask("retry", id=group.parent.id) == "ok"
     group.split()
     third = group.relay()
     assert sorted(third) == [1, 2] and third[1].id != second[1].id
-    assert store.cancel(group.parent)[0] == "ok"
+    assert store.cancel(group.parent) == "ok"
     for job in (*second.values(), *third.values()):
         store.claim(job)
 
@@ -422,7 +422,7 @@ def test_a_finish_that_is_said_again_after_its_blob_was_counted_brings_its_check
 def test_split_with_all_results_there_completes_the_group(store, group):
     assert group.split(sealed=[(0, 11), (1, 22), (2, 33), (9, 99)]) == "ok"
     assert group.state() == "completed" and group.sealed() == {0: 11, 1: 22, 2: 33}
-    assert store.call("get", group.parent.id, 0, 1)[2] == ["11", "22", "33"]
+    assert store.result(group.parent).fences == ["11", "22", "33"]
 
 
 def test_results_by_the_blobs_count_only_while_the_group_is_made(store, group):
@@ -568,7 +568,7 @@ def test_a_cancelled_member_of_a_parent_that_lives_runs_again(store, group):
     store.roll_back(before)
     made_before_the_epoch(store, members)
     for number in (0, 2):
-        assert store.call("cancel", members[number].id, DAY, epoch, KIND)[0] == "ok"
+        assert store.cancel(members[number], epoch, KIND) == "ok"
     group.split()
     again = group.relay()
     assert sorted(again) == [0, 1, 2] and store.state(members[0]) == "pending"

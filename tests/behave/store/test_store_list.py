@@ -15,9 +15,8 @@ def names(store):
 
 
 def lists(store, limit=10, chunk=100, score=0, last="", **filter):
-    word, has_more, score, last, *rest = store.call("list", limit, chunk, json.dumps(filter), score, last)
-    assert word == "ok"
-    return rest[::2], has_more, (score, last)
+    page = store.ask("list", limit=limit, chunk=chunk, filter=json.dumps(filter), position=score, last_id=last)
+    return page.records[::2], bool(page.has_more), (page.position, page.last_id)
 
 
 def everything(store, **how):
@@ -139,7 +138,7 @@ def in_each_state(store):
         store.create(job), store.accept(job)
     def retried(job):
         store.fail(store.leased(job), "permanent")
-        assert store.call("retry", job.id)[0] == "ok"
+        assert store.ask("retry", id=job.id) == "ok"
     ways = [lambda job: None, lambda job: store.drain(store.leased(job)), retried, store.leased,
             lambda job: store.fail(store.leased(job), wait=60_000), lambda job: store.finish(store.leased(job)),
             lambda job: store.fail(store.leased(job), "permanent"), store.cancel]
@@ -231,7 +230,7 @@ def test_a_failed_job_that_an_old_gateway_retried_is_pending_and_not_failed(stor
     for each in (job, other):
         store.fail(store.leased(each), "permanent")
     stale = store.r.zscore(f"listed:{KIND}", job.id)
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     store.r.zadd(f"listed:{KIND}", {job.id: stale})
     take_over(store, Job(store))
     for _ in range(2):
@@ -301,6 +300,6 @@ def test_jobs_fail_after_their_deadline_though_no_worker_meets_them(store):
 def test_a_person_who_retries_a_job_forgets_its_deadline(store):
     job = make_pending(grow_old(store), deadline=store.now() + 600_000)
     store.fail(store.leased(job), "permanent")
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     store.r.zadd("deadlines", {job.id: 1})
     assert work(store) == "expire" and store.state(job) == "pending"

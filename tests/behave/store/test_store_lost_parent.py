@@ -41,9 +41,9 @@ def test_a_tile_restores_its_parent(store, product, call):
     product.split()
     lease = store.leased(product.relay()[0])
     store.lose_all()
-    assert store.call("get", product.parent.id, 0, 0) == "gone"
+    assert store.ask("get", id=product.parent.id) == "gone"
     TILE_CALLS[call](store, lease)
-    assert store.call("get", product.parent.id, 0, 0)[0] == "ok" and product.state() == "in-progress"
+    assert store.ask("get", id=product.parent.id) == "ok" and product.state() == "in-progress"
     assert store.stats()["jobs"]["accepted"] == 2
 
 
@@ -96,7 +96,7 @@ def test_the_parents_message_counts_no_loss_and_ignores_the_deadline(store, prod
 def test_a_restored_parent_can_be_cancelled(store, product):
     tiles = lose(store, product)
     lease = store.leased(tiles[0])
-    assert store.cancel(product.parent)[0] == "ok"
+    assert store.cancel(product.parent) == "ok"
     assert store.renew(lease) == "cancelled" and store.claim(tiles[1])[5] == "cancelled"
     assert store.claim(product.parent) == "terminal"
 

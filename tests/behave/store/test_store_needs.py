@@ -38,10 +38,11 @@ def input_of(store, job):
 
 def forget_completed(store):
     operation = str(uuid.uuid4())
-    store.call("bulk", operation, DAY, "forget", '{"state":"completed"}', 0)
+    store.begin_bulk(operation, "forget", {"state": "completed"})
     while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
         pass
-    return store.call("bulk", operation, DAY)[2:4]
+    bulk = store.bulk(operation)
+    return [bulk["jobs"], bulk["refused"]]
 
 
 def outlive_retention(store, *keys):
@@ -53,13 +54,13 @@ def expire_in_time(store, *keys):
 
 
 def drop_for_memory(store, job):
-    store.call("discard", job.id, 1 << 20)
-    store.call("reclaim", "redis")
+    store.ask("discard", id=job.id, fetched_max=1 << 20)
+    store.reclaim_memory()
 
 
 REMOVALS = {
-    "delete": lambda store, job: store.call("discard", job.id),
-    "fetched, too large to keep": lambda store, job: store.call("discard", job.id, 1),
+    "delete": lambda store, job: store.ask("discard", id=job.id),
+    "fetched, too large to keep": lambda store, job: store.ask("discard", id=job.id, fetched_max=1),
     "fetched, memory is short": drop_for_memory,
     "forget": lambda store, _: forget_completed(store),
 }
@@ -76,7 +77,7 @@ def test_a_result_stays_for_the_job_that_waits_for_it(store, removal, in_group, 
     total = reducing(store, group or first.id, last.id)
     REMOVALS[removal](store, first)
     run_tasks(store)
-    assert (store.call("get", first.id, 0, 1)[2:] == []) == (removal != "forget")  # clients no longer get it
+    assert hasattr(store.result(first), "data") == (removal == "forget")  # clients no longer get it
     complete(store, last, b"!")
     assert input_of(store, total) == result + b"!"
 
@@ -91,7 +92,7 @@ def test_a_result_stays_for_the_job_that_waits_for_it(store, removal, in_group, 
 def test_a_deleted_results_blob_is_spent_after_the_last_job_that_needs_it(store):
     first = completed(store, is_blob=True)
     one, other = reducing(store, first.id), waiting(store, [first.id, make_pending(store).id], [first.id])
-    store.call("discard", first.id)
+    store.ask("discard", id=first.id)
     run_tasks(store)
     assert first.blob.encode() in store.r.get(f"ob:{one.id}")
     for job in one, other:
@@ -105,8 +106,8 @@ def test_reclaim_of_disk_skips_results_that_a_job_needs(store):
     needed, unneeded = (completed(store, is_blob=True) for _ in range(2))
     reducing(store, needed.id, make_pending(store).id)
     for job in needed, unneeded:
-        store.call("discard", job.id, 1 << 20)
-    assert store.call("reclaim", "disk", 1, 1 << 20) == ["ok", 1, unneeded.blob]
+        store.ask("discard", id=job.id, fetched_max=1 << 20)
+    assert store.reclaim_disk(1, 1 << 20) == (True, [unneeded.blob])
 
 
 def test_reclaim_of_disk_skips_many_needed_results_in_steps(store):
@@ -116,8 +117,8 @@ def test_reclaim_of_disk_skips_many_needed_results_in_steps(store):
     reducing(store, group, make_pending(store).id)
     store.r.pexpire(f"job:{unneeded.id}", 2 * DAY)  # so this result is dropped last
     for job in *needed, unneeded:
-        store.call("discard", job.id, 1 << 20)
-    assert [store.call("reclaim", "disk", 1, 1 << 20) for _ in range(2)] == [["ok", 1], ["ok", 1, unneeded.blob]]
+        store.ask("discard", id=job.id, fetched_max=1 << 20)
+    assert [store.reclaim_disk(1, 1 << 20) for _ in range(2)] == [(True, []), (True, [unneeded.blob])]
     assert len(store.call("blobs_needed", 0, *(job.blob for job in needed))) == 1 + len(needed)
 
 
@@ -134,9 +135,9 @@ def test_a_fetched_result_that_is_kept_for_another_job_counts_in_the_quota_again
     complete(store, first)
     total = reducing(store, first.id, make_pending(store).id)
     assert admit("upload", "empty", 0) == len(LONG)
-    store.call("discard", first.id, 1 << 20)
+    store.ask("discard", id=first.id, fetched_max=1 << 20)
     assert admit("upload", "empty", 0) == 0
-    store.call("reclaim", "redis")
+    store.reclaim_memory()
     assert admit("upload", "empty", 0) == len(LONG)
     store.cancel(total)
     run_tasks(store)
@@ -180,11 +181,11 @@ def test_a_failed_job_keeps_what_its_retry_needs(store):
     store.fail(store.leased(failing), "permanent")
     run_tasks(store)
     assert store.record(total)["code"] == "after-failed"
-    store.call("discard", source.id)
+    store.ask("discard", id=source.id)
     for job in source, before:
         assert store.ttl(f"job:{job.id}") > DAY / 2 and expire_in_time(store, f"job:{job.id}")
     for job in failing, total:
-        assert store.call("retry", job.id)[0] == "ok"
+        assert store.ask("retry", id=job.id) == "ok"
     complete(store, failing)
     assert input_of(store, total) == LONG
 
@@ -192,7 +193,7 @@ def test_a_failed_job_keeps_what_its_retry_needs(store):
 def test_after_without_result_of_does_not_keep_a_deleted_result(store):
     first = completed(store)
     waiting(store, [first.id, make_pending(store).id])
-    store.call("discard", first.id)
+    store.ask("discard", id=first.id)
     assert not store.r.exists(f"out:{first.id}")
 
 
@@ -203,7 +204,7 @@ def test_a_recreated_waiting_job_needs_its_inputs_again(store):
     store.roll_back(before)
     store.new_epoch()
     assert store.call("due", total.id, total.epoch, total.born(options=total.options), total.packed) == "ok"
-    store.call("discard", first.id)
+    store.ask("discard", id=first.id)
     assert input_of(store, total) == LONG
 
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """removed.lua: a job that has ended and lost its record stays gone after a restart of Redis, and no other job does."""
 
-import json
 import uuid
 
 import pytest
@@ -26,7 +25,7 @@ MESSAGES = "claim", "due", "bundle", "unbundled"
 
 def forget(store):
     operation = str(uuid.uuid4())
-    store.call("bulk", operation, DAY, "forget", json.dumps({"kind": KIND}), 0)
+    store.begin_bulk(operation, "forget", {"kind": KIND})
     while store.call("tasks", DAY, 0, f"act:{operation}")[1]:
         pass
 
@@ -96,9 +95,9 @@ def test_a_second_message_of_a_job_that_has_run_is_dropped(store, end, removal):
 
 def test_a_job_that_was_evicted_for_memory_does_not_return(store):
     job = complete(store, make_pending(store))
-    store.call("discard", job.id)
+    store.ask("discard", id=job.id)
     store.r.zadd("fetched", {job.id: 1})
-    assert store.call("reclaim", "redis") == ["ok", 1] and store.state(job) is None
+    assert store.reclaim_memory() and store.state(job) is None
     assert not returns(store, job, None, "claim")
 
 
@@ -277,7 +276,7 @@ def test_a_replayed_cancel_spares_a_later_submit_of_the_same_id(store):
     store.create(again), store.accept(again)
     store.new_epoch()
     assert store.cancel(job, job.epoch, KIND, job.created) == "gone" and store.state(job) == "pending"
-    assert store.cancel(job, job.epoch, KIND, again.created)[0] == "ok"
+    assert store.cancel(job, job.epoch, KIND, again.created) == "ok"
 
 
 # ---- how long jobs are remembered
@@ -326,7 +325,7 @@ def test_a_queue_that_is_never_empty_keeps_the_newest_jobs_of_each_state(store):
 def test_a_full_redis_gives_up_only_completed_jobs(store):
     complete(store, make_pending(store))
     cancelled = removed_job(store)
-    assert [store.call("reclaim", "redis")[1] for _ in range(2)] == [1, 0]
+    assert [store.reclaim_memory() for _ in range(2)] == [True, False]
     assert store.r.zrange(REMOVED, 0, -1) == [cancelled.id.encode()]
 
 

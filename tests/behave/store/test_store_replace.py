@@ -39,10 +39,11 @@ def replace(store, operation, *replay, environments=("",), **change):
     """Returns the numbers of jobs done and refused, and the start of the operation."""
     change = {"act": operation, "environments": dict.fromkeys(environments, True),
               **(change or {"program": NEW, "blob": "new-blob", "sender": ""})}  # as release 0.3.0 stores it
-    begun = store.call("bulk", operation, DAY, "replace", json.dumps({"kind": "run", "change": change}), 0, *replay)[-1]
+    begun = store.begin_bulk(operation, "replace", {"kind": "run", "change": change}, *replay)["begun_ms"]
     while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
         pass
-    return *store.call("bulk", operation, DAY)[2:4], begun
+    bulk = store.bulk(operation)
+    return bulk["jobs"], bulk["refused"], begun
 
 
 def relay(store):
@@ -152,7 +153,7 @@ def test_run_in_place__outlasts_its_deadline_and_a_refused_pool_until_its_guard_
 def test_cancelled_run_in_place__is_awaited_also_by_the_replacement_of_its_replacement(store, end):
     old = run_in_place(store)
     store.cancel(old)
-    assert store.call("retry", old.id)[0] == "refused"
+    assert store.ask("retry", id=old.id) == "refused"
     replace(store, str(uuid.uuid4()))
     end(store, relay(store))
     assert replace(store, str(uuid.uuid4()))[:2] == (1, 0)

@@ -52,5 +52,5 @@ def test_a_retried_job_has_all_its_reruns_again(store, released):
     assert store.fail(store.leased(job), "permanent") == "failed"
     if released == "worker":
         store.r.hset(f"job:{job.id}", "reruns", "one\n")
-        assert store.call("retry", job.id)[0] == "ok"
+        assert store.ask("retry", id=job.id) == "ok"
     assert not store.r.hexists(f"job:{job.id}", "reruns")

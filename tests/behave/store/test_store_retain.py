@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """How long the store keeps the jobs of a group that retains them."""
 
-import json
 import uuid
 
 import pytest
@@ -42,7 +41,7 @@ def test_retry_in_an_ended_group__keeps_the_others_until_it_ends_again(store):
     store.fail(store.leased(failed), why="permanent")
     store.close_set(group)
     assert days_left(store, f"job:{first.id}") == {7}
-    assert store.call("retry", failed.id)[0] == "ok"
+    assert store.ask("retry", id=failed.id) == "ok"
     assert days_left(store, f"job:{first.id}") == {30}
     complete(store, failed)
     assert days_left(store, f"job:{first.id}", f"job:{failed.id}") == {7}
@@ -85,7 +84,7 @@ def test_retained_job__can_still_be_deleted(store):
     group = make_group(store)
     job = complete(store, make_pending(store, group=group))
     operation = str(uuid.uuid4())
-    store.call("bulk", operation, DAY, "forget", json.dumps({"group": group}), 0)
+    store.begin_bulk(operation, "forget", {"group": group})
     while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
         pass
     assert days_left(store, f"job:{job.id}") == {0}

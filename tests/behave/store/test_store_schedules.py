@@ -95,7 +95,7 @@ def test_schedule_4_a_replayed_finish_wins_over_an_older_failure_only(store):
     a, b = make_pending(store, idem="key", digest="d"), make_pending(store)
     store.fail(store.leased(a), "permanent")
     before_retry = store.snapshot()
-    store.call("retry", a.id)
+    store.ask("retry", id=a.id)
     lease_a, lease_b = store.leased(a, copy="c2"), store.leased(b)
     store.finish(lease_a)
     store.roll_back(before_retry)
@@ -160,7 +160,7 @@ def test_schedule_5_a_replayed_cancel_stops_the_message_of_a_lost_record(store, 
     epoch = store.epoch
     store.cancel(pending)
     store.lose_all()
-    assert store.cancel(pending, epoch, KIND)[0] == "ok"
+    assert store.cancel(pending, epoch, KIND) == "ok"
     assert store.claim(pending) == "terminal"
     assert store.state(pending) == "cancelled"
 
@@ -168,10 +168,10 @@ def test_schedule_5_a_replayed_cancel_stops_the_message_of_a_lost_record(store, 
 def test_schedule_13_a_replayed_retry_names_its_failure(store, pending):
     store.fail(store.leased(pending), "permanent")
     fence = store.record(pending)["fence"]
-    assert store.call("retry", pending.id)[0] == "ok"
+    assert store.ask("retry", id=pending.id) == "ok"
     store.fail(store.leased(pending, copy="c2"), "permanent")
-    assert store.call("retry", pending.id, fence)[0] == "refused"
-    assert store.call("retry", pending.id, store.record(pending)["fence"])[0] == "ok"
+    assert store.ask("retry", id=pending.id, fence=fence) == "refused"
+    assert store.ask("retry", id=pending.id, fence=store.record(pending)["fence"]) == "ok"
 
 
 def test_schedule_16_repeated_fail_does_not_count_twice_after_a_restart(store, pending):
@@ -191,7 +191,7 @@ def test_schedule_17_a_full_redis_takes_no_work_but_ends_what_it_has(store):
     store.r.config_set("maxmemory", 1)
     try:
         for refused in (lambda: store.create(new), lambda: store.outbox(accepted_late),
-                        lambda: store.call("retry", new.id)):
+                        lambda: store.ask("retry", id=new.id)):
             with pytest.raises(redis.ResponseError, match="used memory > 'maxmemory'"):
                 refused()
         assert store.accept(accepted_late) == "ok"
@@ -199,7 +199,7 @@ def test_schedule_17_a_full_redis_takes_no_work_but_ends_what_it_has(store):
         assert store.finish(lease) == "ok"
         assert store.fail(fail_lease, "permanent") == "failed"
         assert store.drain(store.leased(unclaimed)) == "ok"
-        assert store.cancel(unclaimed)[0] == "ok"
+        assert store.cancel(unclaimed) == "ok"
         assert len(store.pull()) == 2
         store.run_id = "while-full"
         store.boot()

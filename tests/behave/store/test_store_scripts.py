@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from store_scripts import (  # noqa: F401  (some are fixtures)
-    DAY, KIND, LEASE, LUA, SCRIPTS, Job, Store, expire_lease, make_pending, pending, run_script, server, store)
+    DAY, KIND, LEASE, LUA, SCRIPTS, Job, Store, decoded, expire_lease, make_pending, pending, server, store)
 
 # ---- epoch -------------------------------------------------------------------
 
@@ -68,7 +68,7 @@ def test_a_user_with_a_list_of_keys_needs_no_new_one(store):
         listed: unlisted work: account: quota: worker: workers works"""
     patterns = [f"~{key}*" if key.endswith(":") else f"~{key}" for key in keys.split()]
     user = Store(user_of(store, "&*", "+@all", *patterns))
-    assert user.call("callback_pause", "ann@example.com", 60_000) == ["later", 60_000]
+    assert user.ask("callback_pause", receiver="ann@example.com", pause_ms=60_000).wait_ms == 60_000
 
 
 def test_boot_tries_whatever_the_scripts_do(store):
@@ -85,7 +85,7 @@ def test_an_end_that_may_not_be_told_is_whole_all_the_same(store):
     user = Store(user_of(store, "~*", "&*", "+@all"))
     name = user.make_set()
     job = make_pending(user, group=name)
-    assert user.call("get", job.id, 1, 0)[0] == "ok" and user.view(name, watch=True)["in-progress"] == 0
+    assert user.ask("get", id=job.id, watch=True) == "ok" and user.view(name, watch=True)["in-progress"] == 0
     lease = user.leased(job)
     store.r.execute_command("ACL", "SETUSER", "mill", "resetchannels")
     assert user.finish(lease) == "ok"
@@ -100,7 +100,7 @@ def test_created_record_is_uncounted_and_short_lived(store):
     assert store.state(job) == "unconfirmed"
     assert 0 < store.ttl(f"job:{job.id}") <= 60_000
     assert store.stats()["jobs"]["accepted"] == 0
-    assert store.call("get", job.id, 1, 0) == "gone"
+    assert store.ask("get", id=job.id, watch=True) == "gone"
     assert store.create(job) == "ok"
 
 
@@ -358,7 +358,7 @@ def test_another_fence_is_stale(store, pending, name):
 @pytest.mark.parametrize("name", ["renew", "finish", "fail", "drain"])
 def test_a_cancelled_job_says_so_to_its_owner(store, pending, name):
     lease = store.leased(pending)
-    assert store.cancel(pending)[0] == "ok"
+    assert store.cancel(pending) == "ok"
     assert getattr(store, name)(lease) == "cancelled"
 
 
@@ -376,7 +376,7 @@ def test_finish_keeps_the_result_as_long_as_the_record(store, pending, size):
     assert store.finish(store.leased(pending), b"x" * size) == "ok"
     record = store.record(pending)
     assert (record["state"], record["bytes"], record["type"]) == ("completed", str(size), "application/octet-stream")
-    assert store.call("get", pending.id, 0, 1)[2] == "x" * size
+    assert store.result(pending).data == "x" * size
     assert 0 < store.ttl(f"job:{pending.id}") <= DAY
     assert size <= 64 or 0 < store.ttl(f"out:{pending.id}") <= DAY
     assert store.pull() == {pending.id: "x" * size}
@@ -441,10 +441,10 @@ def test_cancel_ends_what_has_not_ended(store, pending, state):
         lease = store.leased(pending)
     if state == "retrying":
         store.fail(lease)
-    assert store.cancel(pending)[0] == "ok"
+    assert store.cancel(pending) == "ok"
     assert store.state(pending) == "cancelled"
     assert not store.r.exists(f"in:{pending.id}")
-    assert store.cancel(pending)[0] == "refused"
+    assert store.cancel(pending) == "refused"
 
 
 def test_cancel_of_what_nobody_was_promised_is_gone(store):
@@ -456,7 +456,7 @@ def test_cancel_of_what_nobody_was_promised_is_gone(store):
 
 def test_retry_puts_record_and_message_back_in_one_step(store, pending):
     store.fail(store.leased(pending), "permanent", packed=b"the message")
-    assert store.call("retry", pending.id)[0] == "ok"
+    assert store.ask("retry", id=pending.id) == "ok"
     record = store.record(pending)
     assert (record["state"], record["errors"], record["input"]) == ("pending", "0", "0")
     left = {"owner", "lease", "started", "away", "progress", "code", "detail", "next", "finished"} & set(record)
@@ -473,7 +473,7 @@ def test_who_is_to_run_again_by_a_persons_will_has_no_deadline_any_more(store, h
     job = make_pending(store, deadline=store.now() + 3_600_000)
     store.fail(store.leased(job), "permanent")
     store.r.hset(f"job:{job.id}", "deadline", store.now() - 1)
-    assert store.call(how, job.id, *([b"packed"] if how == "replay" else []))[0] == "ok"
+    assert (store.call(how, job.id, b"packed")[0] if how == "replay" else store.ask(how, id=job.id)) == "ok"
     assert "deadline" not in store.record(job)
     store.finish(store.leased(job, copy="c2"))
 
@@ -482,11 +482,11 @@ def test_a_replayed_retry_is_the_retry_of_its_own_failure(store, pending):
     store.fail(store.leased(pending), "permanent")
     before = store.snapshot()
     fence = store.record(pending)["fence"]
-    assert store.call("retry", pending.id)[0] == "ok"
+    assert store.ask("retry", id=pending.id) == "ok"
     store.roll_back(before)
     store.new_epoch()
-    assert store.call("retry", pending.id, fence)[0] == "ok"
-    assert store.call("retry", pending.id, fence)[0] == "refused"
+    assert store.ask("retry", id=pending.id, fence=fence) == "ok"
+    assert store.ask("retry", id=pending.id, fence=fence) == "refused"
     assert store.state(pending) == "pending" and store.kept() == 0
 
 
@@ -515,7 +515,7 @@ def test_a_replay_needs_no_kept_input_and_no_record(store, pending):
     assert store.call("replay", stranger.id, "m") == "gone"
     store.create(stranger)
     assert store.call("replay", stranger.id, "m") == "exists"
-    assert store.cancel(pending)[0] == "ok"
+    assert store.cancel(pending) == "ok"
     assert store.call("replay", pending.id, "m")[0] == "refused"
 
 
@@ -534,7 +534,7 @@ def test_a_replay_said_again_is_that_of_its_own_failure(store, pending):
 def test_the_owner_of_the_failed_attempt_has_no_say_after_a_retry(store, pending):
     lease = store.leased(pending)
     store.fail(lease, "permanent")
-    store.call("retry", pending.id)
+    store.ask("retry", id=pending.id)
     assert store.renew(lease) == store.finish(lease) == store.fail(lease) == "stale"
     assert store.leased(pending, copy="c2").attempt == 2
 
@@ -552,8 +552,8 @@ def test_inputs_of_failed_jobs_are_kept_within_a_bound(store):
     too_much = failed(store, 41, kept_max=100)
     assert [store.record(job)["input"] for job in (kept, too_much)] == ["1", "0"]
     assert not store.r.exists(f"in:{too_much.id}") and store.kept() == 60
-    assert store.call("retry", too_much.id) == "no-input"
-    assert store.call("retry", kept.id)[0] == "ok"
+    assert store.ask("retry", id=too_much.id) == "no-input"
+    assert store.ask("retry", id=kept.id) == "ok"
     assert store.kept() == 0 and not store.r.exists("kept", "kept:bytes")
     assert store.record(failed(store, 100, kept_max=100))["input"] == "1"
 
@@ -594,7 +594,7 @@ def test_expired_inputs_make_room(store, by):
 def test_a_replayed_finish_gives_back_what_a_failure_had_kept(store):
     job = failed(store, 50)
     before = store.snapshot()
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     lease = store.leased(job, copy="c2")
     store.finish(lease)
     store.roll_back(before)
@@ -617,11 +617,11 @@ def test_a_failure_said_twice_counts_its_input_once(store, pending):
 
 
 def test_retry_refuses_other_states_and_missing_inputs(store, pending):
-    assert store.call("retry", pending.id)[0] == "refused"
+    assert store.ask("retry", id=pending.id) == "refused"
     store.fail(store.leased(pending), "permanent")
     store.r.delete(f"in:{pending.id}")
-    assert store.call("retry", pending.id) == "no-input"
-    assert store.call("retry", str(uuid.uuid4())) == "gone"
+    assert store.ask("retry", id=pending.id) == "no-input"
+    assert store.ask("retry", id=str(uuid.uuid4())) == "gone"
 
 
 # ---- outbox --------------------------------------------------------------------------------
@@ -669,7 +669,7 @@ def test_done_does_not_drop_an_entry_that_came_after_its_take(store):
     store.outbox(job)
     _, until, *_ = store.call("outbox_take", 10)
     store.fail(store.leased(job), "permanent", packed=b"second")
-    store.call("retry", job.id)
+    store.ask("retry", id=job.id)
     assert store.call("outbox_done", job.id, until) == "ok"
     assert store.r.get(f"ob:{job.id}") == b"second"
     assert store.r.get("outbox:bytes") == b"6"
@@ -720,7 +720,7 @@ def test_pull_hands_each_job_out_once_newest_first(store):
     assert list(store.pull(2).values()) == ["4", "3"]
     assert list(store.pull(10).values()) == ["2", "1", "0"]
     assert store.pull() == {}
-    assert store.call("get", jobs[0].id, 0, 1)[2] == "0"
+    assert store.result(jobs[0]).data == "0"
 
 
 def test_pull_waits_after_a_restart_until_all_have_said_what_they_had_handed_out(store):
@@ -776,11 +776,11 @@ def test_watched_jobs_publish_their_end(store):
             "cancel": lambda lease: store.cancel(lease.job)}
     for end in ends.values():
         silent, watched = make_pending(store), make_pending(store)
-        assert store.call("get", watched.id, 1, 0)[0] == "ok"
+        assert store.ask("get", id=watched.id, watch=True) == "ok"
         end(store.leased(silent))
         end(store.leased(watched))
         assert heard.get_message(timeout=5)["data"][:36].decode() == watched.id
-    assert store.call("get", watched.id, 1, 1)[0] == "ok"
+    assert store.ask("get", id=watched.id, watch=True, with_result=True) == "ok"
     heard.close()
 
 
@@ -796,15 +796,15 @@ def test_the_end_of_a_watched_job_is_told_with_what_get_would_answer(store, resu
     heard.subscribe("millrace:ended")
     assert heard.get_message(timeout=5) is None
     job = make_pending(store)
-    store.call("get", job.id, 1, 1)
+    store.ask("get", id=job.id, watch=True, with_result=True)
     if result is None:
         store.fail(store.leased(job), "permanent")
     else:
         store.finish(store.leased(job), result)
     told = unpacked(store, heard.get_message(timeout=5)["data"][37:])
-    asked = run_script(store.r, "get", store.epoch, job.id, 1, 1)
+    asked = store.result(job)
     assert told[0].decode() == store.epoch
-    assert told[1:] == (asked[1:2] if result and len(result) > 4096 else asked[1:])
+    assert decoded(told[1:]) == ([asked.record] if result is None or len(result) > 4096 else [asked.record, asked.data])
     heard.close()
 
 
@@ -814,7 +814,7 @@ def test_the_end_of_a_job_with_ties_is_told_by_its_id(store):
     heard.subscribe("millrace:ended")
     assert heard.get_message(timeout=5) is None
     job = make_pending(store, refs='{"blobs":["some-blob"]}')
-    store.call("get", job.id, 1, 1)
+    store.ask("get", id=job.id, watch=True, with_result=True)
     store.finish(store.leased(job))
     assert heard.get_message(timeout=5)["data"].decode() == job.id
     heard.close()
@@ -847,7 +847,7 @@ def test_why_counts_the_time_of_a_shared_slot_once(store, pending):
         job = make_pending(store)
         store.leased(job, owner="w-0")
         store.r.zincrby("ix:hash", -1_000_000, job.id)
-    known = json.loads(store.call("why", pending.id)[2])["queues"]["hash"]
+    known = json.loads(store.ask("why", id=pending.id).data)["queues"]["hash"]
     assert (known["jobs"], known["seconds"] // 1000) == (3, 2)
 
 

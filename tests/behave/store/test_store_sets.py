@@ -138,7 +138,7 @@ def test_each_way_to_an_end_is_one_end(store, name, how):
             pass
         assert store.claim(job)[0] == "terminal"
     else:
-        assert store.cancel(job)[0] == "ok" and store.cancel(job)[0] == "refused"
+        assert store.cancel(job) == "ok" and store.cancel(job) == "refused"
     state = "cancelled" if how == "cancel" else "failed"
     assert counts(store, name) == {state: 1} and store.ends(name)[2] == [job.id]
 
@@ -148,7 +148,7 @@ def test_a_retried_member_lives_again_and_ends_again(store, name):
     fail_for_good(store, job)
     store.close_set(name)
     assert store.view(name)["state"] == "ended" and 0 < store.ttl(f"set:{name}") <= DAY
-    assert store.call("retry", job.id)[0] == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     assert counts(store, name) == {"pending": 1} and store.view(name)["state"] == "closed"
     assert store.ttl(f"set:{name}") == store.ttl(f"set-ends:{name}") == -1
     store.finish(store.leased(job))
@@ -293,7 +293,7 @@ def test_a_member_that_is_accepted_after_the_cancel_is_cancelled_without_a_claim
     fail_for_good(store, retried)
     if is_deleted:
         store.close_set(name, 100)
-    assert store.call("retry", retried.id)[0] == "ok"
+    assert store.ask("retry", id=retried.id) == "ok"
     store.call("tasks", DAY, 0, f"cancel:{name}")
     assert store.r.zscore("works", f"cancel:{name}") <= store.now() + 1000
     store.accept(late)
@@ -317,7 +317,7 @@ def test_a_person_may_retry_a_member_of_a_cancelled_set(store, name):
     job = make_pending(store, group=name)
     fail_for_good(store, job)
     store.close_set(name, 10)
-    assert store.call("retry", job.id)[0] == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     lease = store.leased(job)
     assert store.renew(lease) == "ok" and store.finish(lease) == "ok"
     assert counts(store, name) == {"completed": 1}
@@ -471,7 +471,7 @@ def test_a_member_that_outlives_its_set_is_counted_when_it_is_retried(store, nam
     job = make_pending(store, group=name)
     fail_for_good(store, job)
     store.r.delete(f"set:{name}", f"set-ends:{name}")
-    assert store.call("retry", job.id)[0] == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     assert counts(store, name) == {"pending": 1} and store.view(name)["accepted"] == 1
     store.finish(store.leased(job, copy=uuid.uuid4().hex))
     assert counts(store, name) == {"completed": 1} and store.view(name)["state"] == "ended"
@@ -497,9 +497,9 @@ def test_errors_are_those_of_members_that_are_failed_now(store, name):
     fail_for_good(store, first)
     fail_for_good(store, second)
     assert store.view(name)["errors"] == [{"code": "io", "count": 2, "example": first.id}]
-    assert store.call("retry", first.id)[0] == "ok"
+    assert store.ask("retry", id=first.id) == "ok"
     assert store.view(name)["errors"] == [{"code": "io", "count": 1}]
-    assert store.call("retry", second.id)[0] == "ok"
+    assert store.ask("retry", id=second.id) == "ok"
     view = store.view(name)
     assert view["errors"] == [] and 0 < view["began_ms"] <= view["finished_ms"]
 
@@ -513,7 +513,7 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
     assert store.view(name)["is_stopped"] and store.view(name)["state"] == "closed"
     assert store.call("tasks", DAY, 0)[:2] == ["ok", 0]
     assert counts(store, name) == {"failed": 2, "cancelled": 2} and store.view(name)["state"] == "ended"
-    assert store.call("retry", jobs[0].id)[0] == "ok"  # a person may have it run all the same
+    assert store.ask("retry", id=jobs[0].id) == "ok"  # a person may have it run all the same
     fail_for_good(store, jobs[0])
     assert counts(store, name) == {"failed": 2, "cancelled": 2}
 
@@ -526,7 +526,7 @@ def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(st
     for job in jobs[:110]:
         fail_for_good(store, job)
     for job in jobs[:110]:
-        assert store.call("retry", job.id)[0] == "ok"
+        assert store.ask("retry", id=job.id) == "ok"
     store.r.zadd(f"set-live:{name}", {jobs[-1].id: store.now() + 1000})
     if is_deleted:  # by a gateway that dies after its first step
         store.close_set(name, 1)

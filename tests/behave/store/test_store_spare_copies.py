@@ -96,7 +96,7 @@ def test_copies_that_an_older_release_has_left_are_removed(store):
 def test_a_retried_or_restored_job_has_a_copy_again(store):
     retried, claimed, delayed = (make_spared(store) for _ in range(3))
     store.fail(store.leased(retried), "permanent")
-    store.call("retry", retried.id)
+    store.ask("retry", id=retried.id)
     assert retried.id in spared(store)
     store.lose_all()
     store.claim(claimed, packed="packed")
@@ -105,17 +105,18 @@ def test_a_retried_or_restored_job_has_a_copy_again(store):
 
 
 @pytest.mark.not_core
-@pytest.mark.parametrize("call", [("reclaim", "redis"), ("overdue", "g1", DAY, 1)], ids=lambda call: call[0])
-def test_a_full_redis_gives_up_the_largest_copies_if_that_can_help(store, call):
+@pytest.mark.parametrize("free", [lambda store: store.reclaim_memory(),
+                                  lambda store: store.call("overdue", "g1", DAY, 1)[1]], ids=["reclaim", "overdue"])
+def test_a_full_redis_gives_up_the_largest_copies_if_that_can_help(store, free):
     small, large, blob = make_spared(store), make_spared(store, "x" * 4_000_000), make_spared(store, "blob", -9_000_000)
     store.r.setrange("ballast", 10_000_000, "x")
     store.r.connection_pool.disconnect()  # or Redis frees this client's buffer of 4 MB after used_memory was read
     try:
         store.r.config_set("maxmemory", 1)
-        store.call(*call)
+        free(store)
         assert large.id in spared(store)
         store.r.config_set("maxmemory", store.r.info("memory")["used_memory"])
-        assert store.call(*call) == ["ok", 1]
+        assert free(store)
     finally:
         store.r.config_set("maxmemory", 0)
     assert spared(store) == {small.id, blob.id} and [tidy(store)["dropped"] for _ in range(2)] == [1, 0]
@@ -124,8 +125,8 @@ def test_a_full_redis_gives_up_the_largest_copies_if_that_can_help(store, call):
 def test_a_full_disk_gives_up_the_largest_copies_if_that_can_help(store):
     kept = make_spared(store, "x" * 9000), make_spared(store, "small", -100)
     make_spared(store, "large", -5000)
-    assert store.call("reclaim", "disk", 6000, 6000) == ["ok", 0]
-    assert store.call("reclaim", "disk", 0, 6000) == ["ok", 0], "they would not refill the reserve"
-    assert store.call("reclaim", "disk", 4000, 4000) == ["ok", 1, "large"]
+    assert store.reclaim_disk(6000, 6000) == (False, [])
+    assert store.reclaim_disk(0, 6000) == (False, []), "they would not refill the reserve"
+    assert store.reclaim_disk(4000, 4000) == (True, ["large"])
     assert spared(store) == {job.id for job in kept}
-    assert store.call("reclaim", "disk", 0, 100) == ["ok", 1, "small"]
+    assert store.reclaim_disk(0, 100) == (True, ["small"])

@@ -105,7 +105,7 @@ def test_group_states_cover_all_members(store):
     store.finish(store.leased(completes))
     store.finish(store.leased(expired))
     fail(store, fails)
-    assert store.call("cancel", cancelled.id, DAY)[0] == "ok"
+    assert store.cancel(cancelled) == "ok"
     store.r.delete(f"job:{expired.id}")
     assert states(store, group) == dict(zip([job.id for job in jobs], "pircfx-"))
     assert waits.id in states(store, group, count=1)
@@ -116,7 +116,7 @@ def test_group_states_show_a_retried_job_as_pending(store):
     job = make_pending(store, group=group)
     fail(store, job)
     assert states(store, group) == {job.id: "f"}
-    assert store.call("retry", job.id)[0] == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     assert states(store, group) == {job.id: "p"}
 
 
@@ -134,9 +134,9 @@ def test_group_states_of_an_unknown_group_are_gone(store):
 
 
 def tiles(store, parent, first=0, last=0):
-    word, record, letters, *ids = store.call("tile_states", parent.id, first, last)
-    assert word == "ok" and "state" in record
-    return letters, ids
+    answer = store.ask("tile_states", id=parent.id, to=last, **{"from": first})
+    assert "state" in answer.record
+    return answer.data, answer.names
 
 
 def test_tile_states_follow_the_tiles_from_split_to_completion(store):
@@ -169,4 +169,4 @@ def test_tile_states_of_a_failed_product(store):
 
 
 def test_tile_states_of_an_unknown_job_are_gone(store):
-    assert store.call("tile_states", str(uuid.uuid4()), 0, 0) == "gone"
+    assert store.ask("tile_states", id=uuid.uuid4(), to=0, **{"from": 0}) == "gone"

@@ -37,7 +37,7 @@ def test_only_a_replay_exceeds_the_bound_and_it_restores_the_record(store, pendi
 
 
 def test_only_a_live_job_gets_an_entry(store, pending):  # noqa: F811
-    store.call("cancel", pending.id, DAY)
+    store.cancel(pending)
     assert (put(store, pending), put(store, Job(store))) == ("terminal", "gone")
     assert store.stats()["outbox"]["count"] == 0
     unconfirmed = Job(store)

@@ -48,7 +48,7 @@ def hold(store, count):
 
 
 def suspicion(store, job):
-    return json.loads(store.call("why", job.id)[2])["suspect"]
+    return json.loads(store.ask("why", id=job.id).data)["suspect"]
 
 
 def test_the_oldest_jobs_beyond_the_messages_are_published_again_at_the_second_look(store):

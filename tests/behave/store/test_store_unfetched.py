@@ -58,6 +58,10 @@ def pass_weekend(store):
             store.r.zadd(key, {member: max(0, score - 3 * DAY)})
 
 
+def archive(store, verb, of="completed", **more):
+    return store.ask("output_archive", verb=verb, retention=DAY, outputs=[], **{"class": of}, **more)
+
+
 def admit(store, name, size, what="job"):
     return store.admit(what, name, size).data
 
@@ -120,14 +124,14 @@ def test_only_a_build_of_packages__has_the_regular_time(store, monkeypatch, kind
     assert days_left(store, f"job:{job.id}") == {days}
 
 
-@pytest.mark.parametrize("mark", [(), (1 << 20,)])
+@pytest.mark.parametrize("mark", [None, 1 << 20])
 def test_fetched_or_deleted_result__returns_to_the_regular_time(store, mark):
     old = done(store, is_blob=True)
     pass_weekend(store)
     trim(store)
     new = done(store)
     for job in old, new:
-        assert "completed" in store.call("discard", job.id, *mark)[1]
+        assert "completed" in store.ask("discard", id=job.id, fetched_max=mark).record
     trim(store)
     assert days_left(store, f"job:{old.id}") == {0} and days_left(store, f"job:{new.id}") == {1}
     assert not store.r.keys("work:surplus*") and not store.r.exists("work:unfetched:due")
@@ -145,11 +149,11 @@ def test_short_disk__evicts_fetched_results_then_the_oldest_surplus_and_nothing_
     second = done(store, is_blob=True)
     pass_weekend(store)
     fetched, young = done(store, is_blob=True), done(store, is_blob=True)
-    store.call("discard", fetched.id, 1 << 20)
-    assert store.call("reclaim", "disk", 4 * len(LONG), 4 * len(LONG)) == ["ok", 0]
+    store.ask("discard", id=fetched.id, fetched_max=1 << 20)
+    assert store.reclaim_disk(4 * len(LONG), 4 * len(LONG)) == (False, [])
     for job in fetched, first, second:
-        assert store.call("reclaim", "disk", 1, 1) == ["ok", 1, job.blob]
-    assert store.call("reclaim", "disk", 1, 1)[1] == 0
+        assert store.reclaim_disk(1, 1) == (True, [job.blob])
+    assert not store.reclaim_disk(1, 1)[0]
     assert are_kept(store, first, second, small, young) == [False, False, True, True]
 
 
@@ -161,7 +165,7 @@ def test_nearly_full_disk__gets_what_it_lacks_but_leaves_surplus_its_share(store
     assert len(blobs) == gone and set(blobs) == {job.blob for job in jobs if not store.state(job)}
 
 
-@pytest.mark.parametrize("free", [lambda store: trim(store, is_short=1), lambda store: store.call("reclaim", "redis"),
+@pytest.mark.parametrize("free", [lambda store: trim(store, is_short=1), lambda store: store.reclaim_memory(),
                                   lambda store: store.call("overdue", "me", DAY, 1)])
 def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
     group = make_group(store)
@@ -175,19 +179,22 @@ def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
 
 
 @pytest.mark.parametrize("step", [
-    ("reclaim", "redis"), ("overdue", "me", DAY, 1), ("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 0, 0, 1),
-    ("reclaim", "disk", 1, 1), ("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0)])
+    lambda store: store.reclaim_memory(), lambda store: store.call("overdue", "me", DAY, 1)[1],
+    lambda store: store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 0, 0, 1)[1],
+    lambda store: store.reclaim_disk(1, 1)[0],
+    lambda store: store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0)[1]],
+    ids=["reclaim memory", "overdue", "trim memory", "reclaim disk", "trim disk"])
 def test_each_shortage__takes_a_fetched_result_before_an_unfetched_one(store, step):
     only_copy, saved = done(store, is_blob=True), done(store, is_blob=True)
     pass_weekend(store)
-    store.call("discard", saved.id, 1 << 20)
-    store.call(*step)
+    store.ask("discard", id=saved.id, fetched_max=1 << 20)
+    step(store)
     assert "fetched" in store.record(saved) and are_kept(store, only_copy) == [True]
     while store.state(only_copy):
-        assert store.call(*step)[1] == 1
+        assert step(store)
     logged = {job: result for job, result, _ in json.loads(store.call("evictions")[1])["jobs"]}
     assert logged == {saved.id: "fetched", only_copy.id: "unfetched"}
-    assert "past its regular time" in store.call("why_gone", only_copy.id)[1]
+    assert "past its regular time" in store.ask("why_gone", id=only_copy.id).data
 
 
 def test_nearly_full_disk__takes_spent_blobs_first(store):
@@ -203,7 +210,7 @@ def test_retry__protects_its_whole_group_from_eviction(store):
     store.close_set(group)
     pass_weekend(store)
     trim(store)
-    assert store.call("retry", bad.id)[0] == "ok"
+    assert store.ask("retry", id=bad.id) == "ok"
     trim(store, is_short=1)
     complete(store, bad)
     trim(store, is_short=1)
@@ -247,27 +254,27 @@ def test_input_of_a_new_failure__displaces_that_of_surplus(store):
     trim(store, kept_max=10)
     new = failed(store, kept_max=10)
     trim(store, kept_max=10)
-    assert are_kept(store, old) == [False] and store.call("retry", new.id)[0] == "ok"
+    assert are_kept(store, old) == [False] and store.ask("retry", id=new.id) == "ok"
 
 
 def test_output_that_was_not_archived_before_the_weekend__is_offered_once_more(store):
     lease = store.leased(make_pending(store))
-    store.call("output_append", lease.job.id, lease.fence, 1, 0, "log", 100, 100)
+    store.ask("output_append", id=lease.job.id, fence=lease.fence, attempt=1, offset=0, bytes="log", max=100, all_max=100)
     store.finish(lease)
     pass_weekend(store)
-    assert store.call("output_archive", "due", "completed", 9) == ["ok", lease.job.id]
+    assert archive(store, "due", count=9).names == [lease.job.id]
     store.r.zadd("said", {lease.job.id: store.now()})
-    assert store.call("output_archive", "due", "completed", 9) == ["ok"] and not store.r.exists("said")
+    assert archive(store, "due", count=9).names == [] and not store.r.exists("said")
 
 
 def test_old_output__stays_until_newer_output_or_the_disk_needs_its_space(store):
     for name in "a", "b":
-        store.call("output_archive", "keep", "other", name, 10, 30, DAY)
+        archive(store, "keep", "other", blob=name, bytes=10, max=30)
     pass_weekend(store)
     for name in "c", "d":
-        store.call("output_archive", "keep", "completed", name, 10, 30, DAY)
+        archive(store, "keep", blob=name, bytes=10, max=30)
     assert store.call("spent", 9) == ["ok", "a"] and days_left(store, "blob:b") == {30}
-    assert [store.call("reclaim", "disk", 1, 1) for _ in range(2)] == [["ok", 1, "b"], ["ok", 0, "b"]]
+    assert [store.reclaim_disk(1, 1) for _ in range(2)] == [(True, ["b"]), (False, ["b"])]
 
 
 def test_item_that_a_key_refuses_anyway__evicts_nothing(store):
@@ -285,9 +292,9 @@ def test_short_memory__evicts_a_large_group_after_its_last_member(store):
     jobs = [done(store, group=group) for _ in range(110)]
     store.close_set(group)
     pass_weekend(store)
-    store.call("reclaim", "redis")
+    store.reclaim_memory()
     assert any(are_kept(store, *jobs)) and store.r.exists(f"set:{group}")
-    eventually(lambda: store.call("reclaim", "redis") and not store.r.exists(f"set:{group}"))
+    eventually(lambda: store.reclaim_memory() and not store.r.exists(f"set:{group}"))
     assert not any(are_kept(store, *jobs))
 
 
@@ -295,11 +302,11 @@ def test_result_that_only_a_failed_job_needs__goes_right_after_it(store):
     source = done(store, is_blob=True)
     failed(store, refs=json.dumps({"blobs": [f"result-{source.id}"]}))
     pass_weekend(store)
-    assert [store.call("reclaim", "disk", 1, 1, 1) for _ in range(2)] == [["ok", 1], ["ok", 1, source.blob]]
+    assert [store.reclaim_disk(1, 1) for _ in range(2)] == [(True, []), (True, [source.blob])]
 
 
 def test_old_output__goes_in_steps(store):
     store.r.zadd("said-kept:other", {f"old{number}|1": number for number in range(350)})
     store.r.hset("said:bytes", "kept", 350)
-    store.call("output_archive", "keep", "completed", "new", 1, 1000, DAY)
-    assert [len(store.call("reclaim", "disk", 1, 1000)[2:]) for _ in range(2)] == [100, 50]
+    archive(store, "keep", blob="new", bytes=1, max=1000)
+    assert [len(store.reclaim_disk(1, 1000)[1]) for _ in range(2)] == [100, 50]

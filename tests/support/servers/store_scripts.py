@@ -258,8 +258,27 @@ class Store:
     def outbox(self, job, packed=b"packed", bound=1 << 20):
         return self.call("outbox", job.id, job.epoch, job.born(), bound, packed)
 
-    def cancel(self, job, *replay):
-        return self.call("cancel", job.id, DAY, *replay)
+    def cancel(self, job, seen=None, kind=None, created=None):
+        return self.ask("cancel", id=job.id, retention=DAY, seen=seen, kind=kind, created=created)
+
+    def result(self, job):
+        return self.ask("get", id=job.id, with_result=True)
+
+    def reclaim_memory(self):
+        """Returns whether something was dropped."""
+        return bool(self.ask("reclaim", verb="redis").has_more)
+
+    def reclaim_disk(self, needed, wanted):
+        """Returns whether something was dropped, and the blobs to delete."""
+        answer = self.ask("reclaim", verb="disk", needed=needed, wanted=wanted)
+        return bool(answer.has_more), answer.names
+
+    def begin_bulk(self, id, verb, filter, begun=None):
+        """Returns the operation's fields, as does bulk()."""
+        return by_name(self.ask("bulk", id=id, retention=DAY, verb=verb, filter=json.dumps(filter), begun=begun).bulk)
+
+    def bulk(self, id):
+        return by_name(self.ask("bulk", id=id).bulk)
 
     def pull(self, top=10, idem=""):
         """Without the wait after a restart."""

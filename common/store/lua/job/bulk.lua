@@ -1,21 +1,24 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- bulk(epoch, id, retention[, verb, filter, is_dry[, begun]]): a bulk operation on all jobs that match a filter (JSON,
--- find.lua; for the verb replace, its member `change` is what replace.lua takes). A verb starts it as the task `act:ID`
--- (tasks.lua), whose steps the caller runs, or else another gateway. A replay passes the original start time, so that a
--- lost operation is repeated on the same jobs.
--- Returns ok, 1 if it has ended (else 0), jobs done, jobs refused, the verb, is_dry, the time if a verb was given, and
--- why a job has refused a change, if one has, followed by 1 if that is `not_owner`; or gone.
+-- bulk{id[, retention, verb, filter, is_dry, begun]}: a bulk operation on all jobs that match a filter (JSON, find.lua;
+-- for the verb replace, its member `change` is what replace.lua takes). A verb starts it as the task `act:ID`
+-- (tasks.lua), whose steps the caller runs, or else another gateway. A replay passes the original start time as
+-- `begun`, so that a lost operation is repeated on the same jobs.
+-- Returns ok{bulk: as in struct store_bulk}, or gone.
 local HELD_MS = 5000 -- as in tasks.lua
-local key = 'act:' .. ARGV[2]
+local key = 'act:' .. request.id
 local now = clock()
-if ARGV[4] and call('EXISTS', key) == 0 then
-    call('HSET', key, 'verb', ARGV[4], 'filter', ARGV[5], 'dry', ARGV[6], 'jobs', 0, 'refused', 0, 'score',
-         ARGV[7] or 1e13, 'last', '')
+if request.verb and call('EXISTS', key) == 0 then
+    call('HSET', key, 'verb', request.verb, 'filter', request.filter, 'dry', request.is_dry and '1' or '0', 'jobs', 0,
+         'refused', 0, 'score', request.begun or 1e13, 'last', '')
     call('ZADD', 'works', now + HELD_MS, key)
-    call('PEXPIRE', key, ARGV[3])
+    call('PEXPIRE', key, request.retention)
 end
-local a = call('HMGET', key, 'verb', 'ended', 'jobs', 'refused', 'dry', 'reason', 'not-owner')
-return not a[1] and 'gone' or
-    {'ok', a[2] and 1 or 0, tonumber(a[3]), tonumber(a[4]), a[1], tonumber(a[5]), ARGV[4] and now or 0, a[6] or nil,
-     a[7] == '1' and 1 or nil}
+local verb, ended, jobs, refused, dry, reason, not_owner =
+    unpack(call('HMGET', key, 'verb', 'ended', 'jobs', 'refused', 'dry', 'reason', 'not-owner'))
+if not verb then
+    return 'gone'
+end
+return {'ok', bulk = {map = {verb = verb, is_dry = dry == '1', has_ended = ended ~= false, jobs = tonumber(jobs),
+                             refused = tonumber(refused), begun_ms = request.verb and now, reason = reason,
+                             is_not_owner = reason and not_owner == '1'}}}

@@ -1,18 +1,18 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- callback_take(epoch, count): reserves up to `count` due callbacks for HELD_MS, after which another gateway may take
--- them. Returns ok, then for each its key (job:ID or set:ID) and a text: MARK TRY FIRST_TRY_TIME.
+-- callback_take{count}: reserves up to `count` due callbacks for HELD_MS, after which another gateway may take
+-- them. Returns ok{items}: for each its key (job:ID or set:ID) and a text: MARK TRY FIRST_TRY_TIME.
 local HELD_MS = 60000
 local now = (clock())
-local answer = {'ok'}
-for _, key in ipairs(call('ZRANGEBYSCORE', 'callbacks', '-inf', now, 'LIMIT', 0, ARGV[2])) do
+local items = {}
+for _, key in ipairs(call('ZRANGEBYSCORE', 'callbacks', '-inf', now, 'LIMIT', 0, request.count)) do
     local mark, may_end = groups.end_mark(key)
     if mark then
         if call('HGET', key, 'callback-mark') ~= mark then
             call('HSET', key, 'callback-mark', mark, 'callback-since', now, 'callback-tries', 0)
         end
-        answer[#answer + 1] = key
-        answer[#answer + 1] = mark .. ' ' .. call('HINCRBY', key, 'callback-tries', 1) .. ' ' ..
+        items[#items + 1] = key
+        items[#items + 1] = mark .. ' ' .. call('HINCRBY', key, 'callback-tries', 1) .. ' ' ..
             call('HGET', key, 'callback-since')
     end
     if mark or may_end then
@@ -21,4 +21,4 @@ for _, key in ipairs(call('ZRANGEBYSCORE', 'callbacks', '-inf', now, 'LIMIT', 0,
         call('ZREM', 'callbacks', key)
     end
 end
-return answer
+return {'ok', items = items}

@@ -1,12 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- counts(epoch, chunk, filter, score, id): one step of counting the jobs that list.lua would return. Returns ok, 1 if
--- there may be more (else 0), the next score and id, and JSON:
+-- counts{chunk, filter, position, last_id}: one step of counting the jobs that list.lua would return.
+-- Returns ok{has_more, position, last_id, data}. data is JSON:
 --   states   STATE -> jobs
 --   codes    CODE -> failed jobs
 --   causes   of the failed jobs, a list of {cause, code, count, example: the oldest job, labels: of the oldest jobs}
 --   raised   calls that raised an exception; complete only if the filter has `raised`
-local chunk, filter, score, last = tonumber(ARGV[2]), cjson.decode(ARGV[3]), tonumber(ARGV[4]), ARGV[5]
+local chunk, filter = tonumber(request.chunk), cjson.decode(request.filter)
+local score, last = tonumber(request.position), request.last_id
 local LABELS_MAX = 3
 local states, codes, causes, by_cause, raised = {}, {}, {}, {}, 0
 
@@ -56,13 +57,15 @@ if is_by_kind_alone() then -- only failed jobs' records are read, for their code
 end
 local page = find(filter, chunk, chunk, last == '' and 1e13 or score, last)
 for i = #page.ids, 1, -1 do -- the oldest first
-    local r = call('HMGET', 'job:' .. page.ids[i], 'state', 'code', 'detail', 'label', 'raised')
-    add(states, r[1], 1)
-    raised = raised + (r[5] or 0)
-    if r[1] == 'failed' and r[2] then
-        add(codes, r[2], 1)
-        add_cause(page.ids[i], r[2], r[3] or '', r[4])
+    local id = page.ids[i]
+    local state, code, detail, label, calls =
+        unpack(call('HMGET', 'job:' .. id, 'state', 'code', 'detail', 'label', 'raised'))
+    add(states, state, 1)
+    raised = raised + (calls or 0)
+    if state == 'failed' and code then
+        add(codes, code, 1)
+        add_cause(id, code, detail or '', label)
     end
 end
-return {'ok', page.has_more and 1 or 0, string.format('%.0f', page.score), page.last,
-        cjson.encode({states = states, codes = codes, causes = causes, raised = raised})}
+return {'ok', has_more = page.has_more, position = string.format('%.0f', page.score), last_id = page.last,
+        data = cjson.encode({states = states, codes = codes, causes = causes, raised = raised})}

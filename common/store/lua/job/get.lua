@@ -1,19 +1,19 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- get(epoch, id, watch, want_result): returns ok, the record, and the result if wanted: its bytes, nil for a blob, or
--- the fences of the tiles' results in order. watch 1: publish the end of a live job on millrace:ended.
-local key = 'job:' .. ARGV[2]
-local r = call('HMGET', key, 'state', 'ties', 'fetched')
-local state = r[1]
+-- get{id, watch, with_result}: returns ok{record}, or gone. The result is in `data`, unless it is a blob; or `fences`
+-- has those of the tiles' results, in order. watch: publish the end of a live job on millrace:ended.
+local id = request.id
+local key = 'job:' .. id
+local state, ties, removed_at = unpack(call('HMGET', key, 'state', 'ties', 'fetched'))
 if not state or state == 'unconfirmed' then
     return 'gone'
 end
-if not is_end(state) then
-    if ARGV[3] == '1' then
-        call('HSET', key, 'watch', 1)
-    end
-elseif state == 'completed' and ARGV[4] == '1' and not r[3] then
-    return {'ok', call('HGETALL', key), r[2] and job_results.tile_fences(ARGV[2]) or call('HGET', key, 'out') or
-        call('GET', 'out:' .. ARGV[2])}
+if request.watch and not is_end(state) then
+    call('HSET', key, 'watch', 1)
 end
-return {'ok', call('HGETALL', key)}
+local answer = {'ok', record = call('HGETALL', key)}
+if state == 'completed' and request.with_result and not removed_at then
+    answer.fences = ties and job_results.tile_fences(id)
+    answer.data = not answer.fences and (call('HGET', key, 'out') or call('GET', 'out:' .. id))
+end
+return answer

@@ -1,13 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- output_archive - moves the output of ended jobs from Redis to archive blobs, many jobs in each.
+-- output_archive - moves the output of ended jobs from Redis to archive blobs, many jobs in each. By `verb`:
 --
--- output_archive(epoch, 'due', class, count): returns ok and up to `count` jobs to archive, which are offered again
--- after AGAIN_MS. class: `completed`, or `other` for the other final states. Output that is not archived within an hour
--- is deleted; a count of 0 does only that.
--- output_archive(epoch, 'keep', class, name, bytes, max, retention, id, end, offset, length, ..): the blob `name` now
--- has these jobs' output, each up to the position `end`. Above `max` bytes in all, the oldest archives are deleted,
--- first those that are older than the retention (unfetched.lua), then those of completed jobs.
+-- due{class, count}: returns ok{names}, up to `count` jobs to archive, which are offered again after AGAIN_MS. class:
+-- `completed`, or `other` for the other final states. Output that is not archived within an hour is deleted; a count of
+-- 0 does only that.
+-- keep{class, blob, bytes, max, retention, outputs}: the blob now has these outputs {id, position, offset, length},
+-- each up to its position. Above `max` bytes in all, the oldest archives are deleted, first those that are older than
+-- the retention (unfetched.lua), then those of completed jobs.
 --
 --   job:ID   also said: NAME OFFSET LENGTH END
 local SCAN_MAX, RECHECK_MS, AGAIN_MS, HOUR_MS = 200, 2000, 20000, 3600000
@@ -29,36 +29,36 @@ local function is_given_up(id, finished, count)
 end
 
 local function due(class, count)
-    local answer = {'ok'}
+    local names = {}
     for _, id in ipairs(call('ZRANGEBYSCORE', 'said', '-inf', now, 'LIMIT', 0, SCAN_MAX)) do
-        local r = call('HMGET', 'job:' .. id, 'state', 'finished')
-        if not r[1] then
+        local state, finished = unpack(call('HMGET', 'job:' .. id, 'state', 'finished'))
+        if not state then
             forget(id)
-        elseif is_end(r[1]) and is_given_up(id, r[2], count) then
+        elseif is_end(state) and is_given_up(id, finished, count) then
             local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
             if last then -- '-' names no blob
                 call('HSET', 'job:' .. id, 'said', '- 0 0 ' .. string.match(last[1], '%d+'))
             end
             forget(id)
-        elseif not is_end(r[1]) then
+        elseif not is_end(state) then
             call('ZADD', 'said', now + RECHECK_MS, id)
-        elseif (r[1] == 'completed') == (class == 'completed') and #answer <= count then
+        elseif (state == 'completed') == (class == 'completed') and #names < count then
             call('ZADD', 'said', now + AGAIN_MS, id)
-            answer[#answer + 1] = id
+            names[#names + 1] = id
         end
     end
-    return answer
+    return {'ok', names = names}
 end
 
 local function archive(class, name, bytes, max, retention)
     local keep_ms, drop_oldest = math.max(retention, unfetched.keep_ms()), archives.drop_oldest
     archives.add(class, name, bytes, keep_ms)
-    for i = 8, #ARGV, 4 do
-        local id, key = ARGV[i], 'job:' .. ARGV[i]
+    for _, output in ipairs(request.outputs) do
+        local id, key = output.id, 'job:' .. output.id
         local last = call('XREVRANGE', 'said:' .. id, '+', '-', 'COUNT', 1)[1]
         -- A job that has printed more, or was retried, is archived later.
-        if last and last[1] == ARGV[i + 1] .. '-0' and is_end(call('HGET', key, 'state')) then
-            call('HSET', key, 'said', table.concat({name, ARGV[i + 2], ARGV[i + 3], ARGV[i + 1]}, ' '))
+        if last and last[1] == output.position .. '-0' and is_end(call('HGET', key, 'state')) then
+            call('HSET', key, 'said', table.concat({name, output.offset, output.length, output.position}, ' '))
             forget(id)
         end
     end
@@ -71,7 +71,7 @@ local function archive(class, name, bytes, max, retention)
     return 'ok'
 end
 
-if ARGV[2] == 'due' then
-    return due(ARGV[3], tonumber(ARGV[4]))
+if request.verb == 'due' then
+    return due(request.class, tonumber(request.count))
 end
-return archive(ARGV[3], ARGV[4], ARGV[5], tonumber(ARGV[6]), tonumber(ARGV[7]))
+return archive(request.class, request.blob, request.bytes, tonumber(request.max), tonumber(request.retention))

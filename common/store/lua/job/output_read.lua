@@ -1,13 +1,13 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- output_read(epoch, id, after, max_bytes): returns ok, the record, about max_bytes of the job's output after the
--- position `after`, and 1 if its worker's release reports no output (else 0). Each piece of the output is "ATTEMPT
--- FENCE POSITION LENGTH\n" and its bytes.
+-- output_read{id, after, max_bytes}: returns ok{record; data: about max_bytes of the job's output after the position
+-- `after`; has_no_output: its worker reports none}, or gone. Each piece of the output is "ATTEMPT FENCE POSITION
+-- LENGTH\n" and its bytes.
 local STEP = 32 -- stream entries in one read
-local id, after, max_bytes = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
+local id, after, max_bytes = request.id, tonumber(request.after), tonumber(request.max_bytes)
 local job, key = 'job:' .. id, 'said:' .. id
-local r = call('HMGET', job, 'state', 'owner', 'kind')
-if not r[1] or r[1] == 'unconfirmed' then
+local state, owner, kind = unpack(call('HMGET', job, 'state', 'owner', 'kind'))
+if not state or state == 'unconfirmed' then
     return 'gone'
 end
 
@@ -40,9 +40,9 @@ repeat
 until #entries < STEP or size >= max_bytes
 put_run()
 
-local is_unsupported = false
-if r[1] == 'in-progress' and r[2] and r[3] == 'command' and call('EXISTS', key) == 0 then
-    local worker = call('GET', 'worker:' .. string.gsub(r[2], '%-%d+$', ''))
-    is_unsupported = worker and not string.find(worker, '"output":true', 1, true)
+local has_no_output = false
+if state == 'in-progress' and owner and kind == 'command' and call('EXISTS', key) == 0 then
+    local worker = call('GET', 'worker:' .. string.gsub(owner, '%-%d+$', ''))
+    has_no_output = worker and not cjson.decode(worker).output
 end
-return {'ok', call('HGETALL', job), table.concat(out), is_unsupported and 1 or 0}
+return {'ok', record = call('HGETALL', job), data = table.concat(out), has_no_output = has_no_output}

@@ -1,13 +1,15 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- read(epoch, id, want_result): get.lua without `watch`. It writes nothing, so a replica can run it.
-local key = 'job:' .. ARGV[2]
-local r = call('HMGET', key, 'state', 'ties', 'fetched')
-if not r[1] or r[1] == 'unconfirmed' then
+-- read{id, with_result}: get.lua without `watch`. It writes nothing, so a replica can run it.
+local id = request.id
+local key = 'job:' .. id
+local state, ties, removed_at = unpack(call('HMGET', key, 'state', 'ties', 'fetched'))
+if not state or state == 'unconfirmed' then
     return 'gone'
 end
-if r[1] == 'completed' and ARGV[3] == '1' and not r[3] then
-    return {'ok', call('HGETALL', key), r[2] and job_results.tile_fences(ARGV[2]) or call('HGET', key, 'out') or
-        call('GET', 'out:' .. ARGV[2])}
+local answer = {'ok', record = call('HGETALL', key)}
+if state == 'completed' and request.with_result and not removed_at then
+    answer.fences = ties and job_results.tile_fences(id)
+    answer.data = not answer.fences and (call('HGET', key, 'out') or call('GET', 'out:' .. id))
 end
-return {'ok', call('HGETALL', key)}
+return answer

@@ -1,35 +1,34 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- tile_states(epoch, id, from, to): returns ok, the job's record, a status code for each of its tiles in order, and the
--- ids of the tiles numbered `from` to `to` - 1.
+-- tile_states{id, from, to}: returns ok{record; data: a status code for each of the job's tiles, in order; names: the
+-- ids of the tiles numbered `from` to `to` - 1}, or gone.
 local CODES = {
     pending = 'p', ['in-progress'] = 'i', retrying = 'r', completed = 'c', failed = 'f', cancelled = 'x',
 }
-local id, from, to = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
-local r = call('HMGET', 'job:' .. id, 'state', 'total')
-if not r[1] or r[1] == 'unconfirmed' then
+local id, from, to = request.id, tonumber(request.from), tonumber(request.to)
+local state, total = unpack(call('HMGET', 'job:' .. id, 'state', 'total'))
+if not state or state == 'unconfirmed' then
     return 'gone'
 end
-local total = tonumber(r[2]) or 0
-local g = call('HMGET', 'group:' .. id, 'round', 'next')
-local codes, round, released = {}, g[1] or '0', tonumber(g[2]) or 0
-local has_ended = is_end(r[1])
+total = tonumber(total) or 0
+local round, released = unpack(call('HMGET', 'group:' .. id, 'round', 'next'))
+round, released = round or '0', tonumber(released) or 0
+local codes, names, has_ended = {}, {}, is_end(state)
 for number = 1, total do
-    codes[number] = r[1] == 'completed' and 'c' or has_ended and 'x' or 'p'
+    codes[number] = state == 'completed' and 'c' or has_ended and 'x' or 'p'
 end
-if r[1] ~= 'completed' then
+if state ~= 'completed' then
     for _, number in ipairs(call('HKEYS', 'sealed:' .. id)) do
         codes[number + 1] = 'c'
     end
     for number = 0, math.min(released, total) - 1 do
         if codes[number + 1] ~= 'c' then
-            local state = call('HGET', 'job:' .. tiles.id_of(id, round, number), 'state')
-            codes[number + 1] = CODES[state or ''] or codes[number + 1]
+            local its_state = call('HGET', 'job:' .. tiles.id_of(id, round, number), 'state')
+            codes[number + 1] = CODES[its_state or ''] or codes[number + 1]
         end
     end
 end
-local answer = {'ok', call('HGETALL', 'job:' .. id), table.concat(codes)}
 for number = from, math.min(to, total) - 1 do
-    answer[#answer + 1] = tiles.id_of(id, round, number)
+    names[#names + 1] = tiles.id_of(id, round, number)
 end
-return answer
+return {'ok', record = call('HGETALL', 'job:' .. id), data = table.concat(codes), names = names}

@@ -1,6 +1,6 @@
 #!lua flags=no-writes
 -- SPDX-License-Identifier: Apache-2.0
--- why(epoch, id): the data that explains a job's state. Returns ok, the record, and JSON:
+-- why{id}: the data that explains a job's state. Returns ok{record, data}, or gone. data is JSON:
 --   now       ms
 --   ahead     jobs of its work queue that start before it, if it is pending
 --   limit     its sender's slot limit, 0 for none; taken: the sender's slots in use
@@ -11,9 +11,10 @@
 --   unfit     why a worker has just passed on a job of the same program, or ''
 --   holder    the worker that has lately reserved slots for it, or ''; holder_jobs: what runs there, as in its beat
 --   workers   as in stats.lua
-local key, id, now = 'job:' .. ARGV[2], ARGV[2], (clock())
-local r = call('HMGET', key, 'state', 'kind', 'sender', 'priority', 'placed')
-if not r[1] or r[1] == 'unconfirmed' then
+local key, id, now = 'job:' .. request.id, request.id, (clock())
+local state, kind, sender, priority, placed =
+    unpack(call('HMGET', key, 'state', 'kind', 'sender', 'priority', 'placed'))
+if not state or state == 'unconfirmed' then
     return 'gone'
 end
 
@@ -53,7 +54,7 @@ local function add_running(k, queue, expected)
     end
 end
 
-local queues, workers, own_queue = {}, {}, queue_of(r[2], r[5])
+local queues, workers, own_queue = {}, {}, queue_of(kind, placed)
 for _, queue in ipairs(work_queues.all()) do
     local pace = call('HMGET', 'pace', queue .. '|jobs', queue .. '|seconds')
     queues[queue] = {
@@ -80,11 +81,11 @@ local function jobs_ahead(queue, lanes)
     local seen = call('ZRANGE', 'ix:' .. queue, math.max(0, rank - SEEN_MAX), rank - 1)
     for _, other in ipairs(seen) do
         local o = call('HMGET', 'job:' .. other, 'sender', 'priority')
-        local lane = o[1] == r[3] and (o[2] or 'normal') or ':' .. (o[1] or '')
+        local lane = o[1] == sender and (o[2] or 'normal') or ':' .. (o[1] or '')
         counts[lane] = (counts[lane] or 0) + rank / #seen
-        turns[lane] = TURNS[lane] and TURNS[lane] / TURNS[r[4] or 'normal'] or 1
+        turns[lane] = TURNS[lane] and TURNS[lane] / TURNS[priority or 'normal'] or 1
     end
-    local own, ahead = counts[r[4] or 'normal'] or 0, 0
+    local own, ahead = counts[priority or 'normal'] or 0, 0
     for lane, count in pairs(counts) do
         ahead = ahead + math.min(count, (turns[lane] > 1 and own + 1 or own) * turns[lane])
     end
@@ -102,16 +103,15 @@ end
 for _, name in ipairs(call('ZRANGE', 'workers', 0, -1)) do
     workers[#workers + 1] = call('GET', 'worker:' .. name) or nil
 end
-local ahead = r[1] == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) or 0
-local limit = r[3] and call('HGET', 'slot-limits', r[3])
+local ahead = state == 'pending' and jobs_ahead(own_queue, lanes_of(own_queue)) or 0
+local limit = sender and call('HGET', 'slot-limits', sender)
 local is_held = call('EXISTS', 'ob:' .. id)
 local suspect = is_held == 0 and enqueued.is_suspect(own_queue, id) and 1 + copies.count_missing({id}) or 0
 local holder = call('GET', 'work:unfit:' .. id .. ':held') or ''
 local form = '{"holder":%s,"holder_jobs":%s,"unfit":%s,"suspect":%d,' ..
     '"now":%.0f,"ahead":%d,"limit":%d,"taken":%d,"is_held":%d,"queues":%s,"overdue":%s,"workers":[%s]}'
-return {'ok', call('HGETALL', key),
-        string.format(form, cjson.encode(holder), call('GET', 'slots:' .. holder) or '[]',
-                      cjson.encode(call('GET', wants(id).like) or ''), suspect,
-                      now, ahead, limit or 0, limit and slots_taken(r[3], now).all or 0,
-                      is_held, cjson.encode(queues), cjson.encode(overdue),
-                      table.concat(workers, ','))}
+local data = string.format(form, cjson.encode(holder), call('GET', 'slots:' .. holder) or '[]',
+                           cjson.encode(call('GET', wants(id).like) or ''), suspect,
+                           now, ahead, limit or 0, limit and slots_taken(sender, now).all or 0,
+                           is_held, cjson.encode(queues), cjson.encode(overdue), table.concat(workers, ','))
+return {'ok', record = call('HGETALL', key), data = data}

@@ -49,7 +49,7 @@ def test_entry__is_written_once_per_interval_however_many_calls_there_are(store)
 def test_failed_job__still_counts_as_failed_after_a_retry(store):
     job = make_pending(store)
     store.fail(store.leased(job), "permanent")
-    assert store.call("retry", job.id)[0] == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     store.ask("history_append")
     assert entries(store)[0] == f"0 0 0;{KIND} 1 0 0 1 0 1"
 
