@@ -275,18 +275,12 @@ void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
 
 void store_trim_surplus(struct store *s, const struct store_surplus *limits, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_trim_surplus, fn, ctx);
-
     if (limits->is_memory_short)
         boot_measure(s);
-    call_int(c, limits->keep_ms);
-    call_int(c, s->config.retention_ms);
-    call_int(c, limits->blob_ttl_ms);
-    call_int(c, s->config.kept_max);
-    call_int(c, limits->disk_lack);
-    call_int(c, limits->disk_free);
-    call_int(c, limits->is_memory_short);
-    call_run(c);
+    CALL(s, trim_surplus, fn, ctx, ARG_INT("keep", limits->keep_ms), ARG_INT("retention", s->config.retention_ms),
+         ARG_INT("blob_ttl", limits->blob_ttl_ms), ARG_INT("kept_max", s->config.kept_max),
+         ARG_INT("disk_lack", limits->disk_lack), ARG_INT("disk_free", limits->disk_free),
+         ARG_FLAG("is_memory_short", limits->is_memory_short));
 }
 
 int64_t store_memory_used(const struct store *s) { return s->memory_used; }
@@ -324,29 +318,18 @@ void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
 
 void store_blobs_age(struct store *s, int64_t grace_ms, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_blobs_age, fn, ctx);
-
-    call_int(c, grace_ms);
-    call_run(c);
+    CALL(s, blobs_age, fn, ctx, ARG_INT("grace", grace_ms));
 }
 
 void store_blobs_needed(struct store *s, const char *const *names, size_t count, int64_t grace_ms, store_fn *fn,
                         void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_blobs_needed, fn, ctx);
-
-    call_int(c, grace_ms);
-    for (size_t i = 0; i < count; i++)
-        call_text(c, names[i]);
-    call_run(c);
+    CALL(s, blobs_needed, fn, ctx, ARG_INT("grace", grace_ms), ARG_LIST("names", names, count, pack_text));
 }
 
 void store_spent(struct store *s, int count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_spent, fn, ctx);
-
-    call_int(c, count);
-    call_run(c);
+    CALL(s, spent, fn, ctx, ARG_INT("count", count));
 }
 
 void store_list(struct store *s, const char *filter, int64_t limit, int64_t after, const char *after_id, store_fn *fn,
@@ -425,7 +408,7 @@ void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_f
     CALL(s, demand, fn, ctx, ARG_INT("horizon", horizon_s), ARG_TEXT("queues", kinds));
 }
 
-void store_workers(struct store *s, store_fn *fn, void *ctx) { CALL(s, workers, fn, ctx); }
+void store_workers(struct store *s, store_fn *fn, void *ctx) { call_run(call_new(s, SCRIPT_workers, fn, ctx)); }
 
 void store_drain_workers(struct store *s, const char *ids, store_fn *fn, void *ctx)
 {

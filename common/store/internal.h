@@ -189,7 +189,7 @@ struct argument {
 #define ARG_INT_IF(is_given, key, n) {.name = (key), .type = (is_given) ? ARGUMENT_INT : ARGUMENT_TEXT, .number = (n)}
 #define ARG_FLAG(key, is_set) {.name = (key), .type = ARGUMENT_FLAG, .number = (is_set)}
 #define ARG_LIST(key, items, count, pack) {(key), ARGUMENT_LIST, (items), (int64_t)(count), sizeof *(items), (pack)}
-#define ARGS(...) ((const struct argument[]){__VA_ARGS__ __VA_OPT__(, ){.name = NULL}})
+#define ARGS(...) ((const struct argument[]){__VA_ARGS__, {.name = NULL}})
 
 /* For the items of a list: an array of char, a pointer to char, and the members of a struct. */
 void pack_chars(struct buf *out, const void *chars);

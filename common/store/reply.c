@@ -180,20 +180,6 @@ static bool read_items(const redisReply *r, size_t from, struct reply_parts *out
     return true;
 }
 
-/* Names alone, from element `from` on. */
-static bool read_names(const redisReply *r, size_t from, struct reply_parts *out)
-{
-    out->items = xcalloc(r->elements, sizeof *out->items);
-    for (size_t i = from; i < r->elements; i++) {
-        if (r->element[i]->type != REDIS_REPLY_STRING)
-            return false;
-        out->items[i - from] = (struct store_item){.id = r->element[i]->str, .data = ""};
-    }
-    out->reply.items = out->items;
-    out->reply.item_count = r->elements - from;
-    return true;
-}
-
 static bool read_fences(const redisReply *r, struct reply_parts *out)
 {
     out->fences = xcalloc(r->elements, sizeof *out->fences);
@@ -347,19 +333,11 @@ static bool read_advice(const redisReply *r, struct reply_parts *out)
     return out->reply.wait_ms >= 0 && out->reply.advice >= 0;
 }
 
-static bool read_name_list(const redisReply *r, struct reply_parts *out) { return read_names(r, 1, out); }
-
 static bool read_task(const redisReply *r, struct reply_parts *out)
 {
     out->reply.last_id = text_at(r, 2);
     out->reply.has_more = integer_at(r, 1) == 1;
     return out->reply.last_id != NULL;
-}
-
-static bool read_reclaimed(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.has_more = integer_at(r, 1) == 1;
-    return r->elements > 1 && read_names(r, 2, out);
 }
 
 static bool read_has_more(const redisReply *r, struct reply_parts *out)
@@ -515,7 +493,19 @@ static bool as_fences(const redisReply *r, void *to) { return r->type == REDIS_R
 
 static bool as_items(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_items(r, 0, to); }
 
-static bool as_names(const redisReply *r, void *to) { return r->type == REDIS_REPLY_ARRAY && read_names(r, 0, to); }
+static bool as_names(const redisReply *r, void *to)
+{
+    struct reply_parts *out = to;
+
+    out->reply.items = out->items = xcalloc(r->elements, sizeof *out->items);
+    out->reply.item_count = r->elements;
+    for (size_t i = 0; i < r->elements; i++) {
+        out->items[i] = (struct store_item){.id = text_at(r, i), .data = ""};
+        if (!out->items[i].id)
+            return false;
+    }
+    return r->type == REDIS_REPLY_ARRAY;
+}
 
 static bool as_group(const redisReply *r, void *to)
 {

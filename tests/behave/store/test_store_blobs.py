@@ -41,12 +41,6 @@ A, B = str(uuid.uuid4()), str(uuid.uuid4())
 REFS = json.dumps({"blobs": [A, B], "A": {"at": "blob"}})
 
 
-def needed(store, *names, grace=0):
-    word, *items = store.call("blobs_needed", grace, *names)
-    assert word == "ok"
-    return items
-
-
 def test_who_needed_a_blob_for_a_while_is_forgotten_while_others_need_it(store):
     for _ in range(3):
         store.create(Job(store, refs=REFS))  # never accepted
@@ -58,16 +52,16 @@ def test_who_needed_a_blob_for_a_while_is_forgotten_while_others_need_it(store):
 
 def test_an_input_is_needed_until_its_job_has_ended(store):
     job = Job(store, refs=REFS)
-    assert needed(store, A, B) == []
+    assert store.needed_blobs(A, B) == []
     store.create(job)
-    assert needed(store, A, B) == [A, B] and 0 < store.ttl(f"blob:{A}") <= 60_000
+    assert store.needed_blobs(A, B) == [A, B] and 0 < store.ttl(f"blob:{A}") <= 60_000
     store.accept(job)
     assert store.ttl(f"blob:{A}") == -1
     other = make_pending(store, refs=json.dumps({"blobs": [B]}))
     store.finish(store.leased(job))
-    assert needed(store, A, B, "no-such-blob") == [B]
+    assert store.needed_blobs(A, B, "no-such-blob") == [B]
     store.cancel(other)
-    assert needed(store, A, B) == []
+    assert store.needed_blobs(A, B) == []
 
 
 @pytest.mark.parametrize("begin", ["outbox", "claim", "recreate", "settle"])
@@ -82,18 +76,18 @@ def test_an_input_is_needed_from_whatever_counts_the_job(store, begin):
         lease = store.leased(job)
         store.lose_all()
         store.renew(lease) if begin == "settle" else store.leased(job, "w2")
-    assert needed(store, A, B) == [A, B] and store.ttl(f"blob:{A}") == -1
+    assert store.needed_blobs(A, B) == [A, B] and store.ttl(f"blob:{A}") == -1
 
 
 def test_an_input_is_needed_while_a_failed_job_can_be_retried(store):
     job, poor = (make_pending(store, refs=REFS) for _ in range(2))
     store.fail(store.leased(poor), "permanent", kept_max=0)
     store.fail(store.leased(job), "permanent")
-    assert needed(store, A) == [A] and DAY - 5000 < store.ttl(f"blob:{A}") <= DAY
+    assert store.needed_blobs(A) == [A] and DAY - 5000 < store.ttl(f"blob:{A}") <= DAY
     store.ask("retry", id=job.id)
     assert store.ttl(f"blob:{A}") == -1
     store.finish(store.leased(job, copy="2"))
-    assert needed(store, A) == []
+    assert store.needed_blobs(A) == []
 
 
 def test_a_group_needs_its_input_as_long_as_its_parent(store):
@@ -105,41 +99,41 @@ def test_a_group_needs_its_input_as_long_as_its_parent(store):
     store.cancel(group.parent)
     for number in (1, 2):
         store.claim(members[number])
-    assert needed(store, A, B) == []
+    assert store.needed_blobs(A, B) == []
 
 
 def test_two_messages_under_one_key_tie_the_blobs_of_both(store):
     first = Job(store, idem="key", digest="d", refs=json.dumps({"blobs": [A]}))
     second = Job(store, idem="key", digest="d", refs=json.dumps({"blobs": [B, A]}))
     assert store.create(first) == "ok"
-    assert store.create(second) == ["exists", first.id, KIND, "unconfirmed"] and needed(store, A, B) == [A]
+    assert store.create(second) == ["exists", first.id, KIND, "unconfirmed"] and store.needed_blobs(A, B) == [A]
     second.id = first.id
     assert store.create(second) == store.create(first) == "ok"
-    assert needed(store, A, B) == [A, B] and store.record(first)["blobs"] == f"{A} {B}"
+    assert store.needed_blobs(A, B) == [A, B] and store.record(first)["blobs"] == f"{A} {B}"
     store.accept(first)
     assert store.ttl(f"blob:{A}") == store.ttl(f"blob:{B}") == -1
     assert store.create(second) == ["exists", first.id, KIND, "pending"]  # too late to publish another
     store.finish(store.leased(first))
-    assert needed(store, A, B) == []
+    assert store.needed_blobs(A, B) == []
 
 
 def test_a_result_is_needed_as_long_as_its_record(store, group):
     group.split()
     name = f"{group.parent.id}-0-123"
-    assert needed(store, name, f"{uuid.uuid4()}-5") == [name]
+    assert store.needed_blobs(name, f"{uuid.uuid4()}-5") == [name]
     store.cancel(group.parent)
-    assert needed(store, name) == [name]
+    assert store.needed_blobs(name) == [name]
     store.r.delete(f"job:{group.parent.id}")
-    assert needed(store, name) == []
+    assert store.needed_blobs(name) == []
 
 
 @pytest.mark.parametrize("name", ["%s-5", "%s-3-5"])
 def test_a_result_that_is_the_input_of_another_job_is_needed_by_that(store, name):
     name = name % uuid.uuid4()  # of a job whose record has expired
     job = make_pending(store, refs=json.dumps({"blobs": [name]}))
-    assert needed(store, name) == [name]
+    assert store.needed_blobs(name) == [name]
     store.finish(store.leased(job))
-    assert needed(store, name) == []
+    assert store.needed_blobs(name) == []
 
 
 # ---- results that are not needed any more ----------------------------------------------------
@@ -149,9 +143,7 @@ def spent(store, count=100):
     """Once their time has come."""
     store.r.zadd("spent", {name: 1 for name in [*store.r.zrange("spent", 0, -1), "none"]})
     store.r.zrem("spent", "none")
-    word, *names = store.call("spent", count)
-    assert word == "ok"
-    return names
+    return store.ask("spent", count=count).names
 
 
 @pytest.mark.parametrize("size, with_pull", [(5, 0), (5000, 0), (64, 1)])
@@ -175,9 +167,9 @@ def test_the_blob_of_a_discarded_result_stays_while_a_job_needs_it(store):
     store.finish(store.leased(job), b"", 0, "", name, 9000)
     reader = make_pending(store, refs=json.dumps({"blobs": [name]}))
     store.ask("discard", id=job.id)
-    assert spent(store) == [] and needed(store, name) == [name]
+    assert spent(store) == [] and store.needed_blobs(name) == [name]
     store.finish(store.leased(reader))
-    assert needed(store, name) == []
+    assert store.needed_blobs(name) == []
     assert spent(store) == [name] and spent(store) == []
 
 
@@ -189,7 +181,7 @@ def test_the_tiles_of_a_discarded_product_are_spent(store, group):
     assert store.ask("discard", id=members[0].id) == "refused"
     names = {f"{group.parent.id}-{number}-{fence}" for number, fence in group.sealed().items()}
     assert store.ask("discard", id=group.parent.id) == "ok" and len(names) == 3
-    assert set(spent(store, 2)) | set(spent(store)) == names and needed(store, *names) == []
+    assert set(spent(store, 2)) | set(spent(store)) == names and store.needed_blobs(*names) == []
 
 
 def test_where_memory_is_short_the_oldest_fetched_records_go_first(store):
@@ -244,12 +236,12 @@ def test_what_came_with_a_failed_job_stays_for_a_retry(store):
 
 
 def test_in_a_young_epoch_every_blob_is_needed(store):
-    assert needed(store, A, "x", grace=60_000) == [A, "x"]
+    assert store.needed_blobs(A, "x", grace=60_000) == [A, "x"]
 
 
 def test_blobs_are_protected_from_a_grace_before_the_earliest_recent_gap(store):
     def days():
-        return round(int(store.call("blobs_age", 10 * DAY)[1]) / DAY)
+        return round(int(store.ask("blobs_age", grace=10 * DAY).data) / DAY)
 
     now = int(store.epoch) // 1000
     store.r.zadd("work:gaps:blobs", {"0": now - 50 * DAY})
@@ -259,7 +251,7 @@ def test_blobs_are_protected_from_a_grace_before_the_earliest_recent_gap(store):
         assert days() == 17
     store.r.delete("work:gaps:blobs")
     assert days() > 10_000, "all data may have been lost within the grace"
-    assert store.call("blobs_age", 0) == ["ok", "0"]
+    assert store.ask("blobs_age", grace=0).data == "0"
 
 
 @pytest.mark.parametrize("refs", ["", "no json", "[]", "7", '{"blobs":7}', '{"blobs":[7,null,"../x",{}]}', "{}"])

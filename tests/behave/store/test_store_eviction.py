@@ -61,7 +61,7 @@ def are_kept(store, *jobs):
 def take_log(store):
     jobs, has_more = [], True
     while has_more:
-        answer = json.loads(store.call("evictions")[1])
+        answer = json.loads(store.ask("evictions").data)
         jobs, has_more = jobs + answer["jobs"], answer["has_more"]
     return jobs
 
@@ -76,7 +76,7 @@ def test_pulled_result__goes_only_for_a_refusal_and_two_minutes_after_the_pull(s
     refuse(store)
     pass_time(store, MINUTE)
     tidy(store, is_short=1)
-    store.call("trim_surplus", 30 * DAY, DAY, DAY, 0, 0, 0, 1)
+    store.trim_surplus(kept_max=0, is_memory_short=True)
     assert store.result(pulled).data == RESULT
     refuse(store)
     assert are_kept(store, pulled, unpulled) == [False, True]

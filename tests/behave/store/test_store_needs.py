@@ -96,10 +96,10 @@ def test_a_deleted_results_blob_is_spent_after_the_last_job_that_needs_it(store)
     run_tasks(store)
     assert first.blob.encode() in store.r.get(f"ob:{one.id}")
     for job in one, other:
-        assert store.call("blobs_needed", 0, first.blob) == ["ok", first.blob]
+        assert store.needed_blobs(first.blob) == [first.blob]
         store.cancel(job)
         run_tasks(store)
-    assert store.call("blobs_needed", 0, first.blob) == ["ok"] and store.r.zscore("spent", first.blob)
+    assert store.needed_blobs(first.blob) == [] and store.r.zscore("spent", first.blob)
 
 
 def test_reclaim_of_disk_skips_results_that_a_job_needs(store):
@@ -119,7 +119,7 @@ def test_reclaim_of_disk_skips_many_needed_results_in_steps(store):
     for job in *needed, unneeded:
         store.ask("discard", id=job.id, fetched_max=1 << 20)
     assert [store.reclaim_disk(1, 1 << 20) for _ in range(2)] == [(True, []), (True, [unneeded.blob])]
-    assert len(store.call("blobs_needed", 0, *(job.blob for job in needed))) == 1 + len(needed)
+    assert len(store.needed_blobs(*(job.blob for job in needed))) == len(needed)
 
 
 def test_a_fetched_result_that_is_kept_for_another_job_counts_in_the_quota_again(store):

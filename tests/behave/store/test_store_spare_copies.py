@@ -33,14 +33,14 @@ def test_a_copy_ends_with_its_job(store, end):
     for job in jobs:
         ENDS[end](store, job)
         assert save(store, job) == "a", "the worker may be faster than the gateway"
-    assert not store.r.keys("work:spares*") and store.call("spent", 10) == ["ok", "blob"]
+    assert not store.r.keys("work:spares*") and store.ask("spent", count=10).names == ["blob"]
 
 
 @pytest.mark.not_core
 def test_a_repeated_save_keeps_the_first_copy(store):
     job = make_spared(store, "first", -100)
     assert [save(store, job, name, -100) for name in ("first", "second")] == ["a", "a"]
-    assert store.call("spent", 10) == ["ok", "second"] and store.r.hget("work:spares:sums", "disk") == b"100"
+    assert store.ask("spent", count=10).names == ["second"] and store.r.hget("work:spares:sums", "disk") == b"100"
 
 
 @pytest.mark.not_core
@@ -49,7 +49,7 @@ def test_an_unconfirmed_job_has_the_copy_of_its_last_submit(store):
     store.create(job)
     assert [save(store, job, name, -100) for name in ("first", "second", "second")] == ["a"] * 3
     tidy(store)
-    assert store.call("spent", 10) == ["ok", "first"] and store.r.hget("work:spares:sums", "disk") == b"100"
+    assert store.ask("spent", count=10).names == ["first"] and store.r.hget("work:spares:sums", "disk") == b"100"
 
 
 def test_a_batch_leaves_copies_only_of_the_jobs_that_are_still_live(store):
@@ -106,7 +106,8 @@ def test_a_retried_or_restored_job_has_a_copy_again(store):
 
 @pytest.mark.not_core
 @pytest.mark.parametrize("free", [lambda store: store.reclaim_memory(),
-                                  lambda store: store.call("overdue", "g1", DAY, 1)[1]], ids=["reclaim", "overdue"])
+                                  lambda store: store.call("overdue", "g1", DAY, 1) == ["ok", 1]],
+                         ids=["reclaim", "overdue"])
 def test_a_full_redis_gives_up_the_largest_copies_if_that_can_help(store, free):
     small, large, blob = make_spared(store), make_spared(store, "x" * 4_000_000), make_spared(store, "blob", -9_000_000)
     store.r.setrange("ballast", 10_000_000, "x")

@@ -20,8 +20,8 @@ def programs(monkeypatch, store):
     trim(store)
 
 
-def trim(store, kept_max=KEPT_MAX, is_short=0):
-    while store.call("trim_surplus", 30 * DAY, DAY, DAY, kept_max, 0, 0, is_short)[1]:
+def trim(store, kept_max=KEPT_MAX, is_short=False):
+    while store.trim_surplus(kept_max, is_memory_short=is_short)[0]:
         pass
 
 
@@ -139,8 +139,8 @@ def test_fetched_or_deleted_result__returns_to_the_regular_time(store, mark):
 
 def test_cancelled_job__keeps_its_program_from_expiring_but_not_from_a_delete(store):
     store.cancel(make_pending(store, refs=PROGRAM))
-    assert store.call("blobs_needed", 1e-6, "program", "other") == ["ok", "program"]
-    assert store.call("blobs_needed", 0, "program") == ["ok"]
+    assert store.needed_blobs("program", "other", grace=1e-6) == ["program"]
+    assert store.needed_blobs("program") == []
 
 
 def test_short_disk__evicts_fetched_results_then_the_oldest_surplus_and_nothing_else(store):
@@ -161,11 +161,11 @@ def test_short_disk__evicts_fetched_results_then_the_oldest_surplus_and_nothing_
 def test_nearly_full_disk__gets_what_it_lacks_but_leaves_surplus_its_share(store, lack, free, gone):
     jobs = [done(store, is_blob=True) for _ in range(6)]
     pass_weekend(store)
-    blobs = store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, lack * len(LONG), free * len(LONG), 0)[2:]
+    blobs = store.trim_surplus(disk_lack=lack * len(LONG), disk_free=free * len(LONG))[1]
     assert len(blobs) == gone and set(blobs) == {job.blob for job in jobs if not store.state(job)}
 
 
-@pytest.mark.parametrize("free", [lambda store: trim(store, is_short=1), lambda store: store.reclaim_memory(),
+@pytest.mark.parametrize("free", [lambda store: trim(store, is_short=True), lambda store: store.reclaim_memory(),
                                   lambda store: store.call("overdue", "me", DAY, 1)])
 def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
     group = make_group(store)
@@ -179,10 +179,9 @@ def test_short_memory__evicts_surplus_and_leaves_no_key(store, free):
 
 
 @pytest.mark.parametrize("step", [
-    lambda store: store.reclaim_memory(), lambda store: store.call("overdue", "me", DAY, 1)[1],
-    lambda store: store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 0, 0, 1)[1],
-    lambda store: store.reclaim_disk(1, 1)[0],
-    lambda store: store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0)[1]],
+    lambda store: store.reclaim_memory(), lambda store: store.call("overdue", "me", DAY, 1) == ["ok", 1],
+    lambda store: store.trim_surplus(is_memory_short=True)[0],
+    lambda store: store.reclaim_disk(1, 1)[0], lambda store: store.trim_surplus(disk_lack=1)[0]],
     ids=["reclaim memory", "overdue", "trim memory", "reclaim disk", "trim disk"])
 def test_each_shortage__takes_a_fetched_result_before_an_unfetched_one(store, step):
     only_copy, saved = done(store, is_blob=True), done(store, is_blob=True)
@@ -192,7 +191,7 @@ def test_each_shortage__takes_a_fetched_result_before_an_unfetched_one(store, st
     assert "fetched" in store.record(saved) and are_kept(store, only_copy) == [True]
     while store.state(only_copy):
         assert step(store)
-    logged = {job: result for job, result, _ in json.loads(store.call("evictions")[1])["jobs"]}
+    logged = {job: result for job, result, _ in json.loads(store.ask("evictions").data)["jobs"]}
     assert logged == {saved.id: "fetched", only_copy.id: "unfetched"}
     assert "past its regular time" in store.ask("why_gone", id=only_copy.id).data
 
@@ -201,7 +200,7 @@ def test_nearly_full_disk__takes_spent_blobs_first(store):
     job = done(store, is_blob=True)
     pass_weekend(store)
     store.r.zadd("spent", {"input": 1})
-    assert store.call("trim_surplus", 30 * DAY, DAY, DAY, KEPT_MAX, 1, 0, 0) == ["ok", 1, "input"] and store.state(job)
+    assert store.trim_surplus(disk_lack=1) == (True, ["input"]) and store.state(job)
 
 
 def test_retry__protects_its_whole_group_from_eviction(store):
@@ -211,12 +210,12 @@ def test_retry__protects_its_whole_group_from_eviction(store):
     pass_weekend(store)
     trim(store)
     assert store.ask("retry", id=bad.id) == "ok"
-    trim(store, is_short=1)
+    trim(store, is_short=True)
     complete(store, bad)
-    trim(store, is_short=1)
+    trim(store, is_short=True)
     assert are_kept(store, good, bad) == [True, True]
     pass_weekend(store)
-    trim(store, is_short=1)
+    trim(store, is_short=True)
     assert are_kept(store, good, bad) == [False, False]
 
 
@@ -259,7 +258,8 @@ def test_input_of_a_new_failure__displaces_that_of_surplus(store):
 
 def test_output_that_was_not_archived_before_the_weekend__is_offered_once_more(store):
     lease = store.leased(make_pending(store))
-    store.ask("output_append", id=lease.job.id, fence=lease.fence, attempt=1, offset=0, bytes="log", max=100, all_max=100)
+    store.ask("output_append", id=lease.job.id, fence=lease.fence, attempt=1, offset=0, bytes="log", max=100,
+              all_max=100)
     store.finish(lease)
     pass_weekend(store)
     assert archive(store, "due", count=9).names == [lease.job.id]
@@ -273,7 +273,7 @@ def test_old_output__stays_until_newer_output_or_the_disk_needs_its_space(store)
     pass_weekend(store)
     for name in "c", "d":
         archive(store, "keep", blob=name, bytes=10, max=30)
-    assert store.call("spent", 9) == ["ok", "a"] and days_left(store, "blob:b") == {30}
+    assert store.ask("spent", count=9).names == ["a"] and days_left(store, "blob:b") == {30}
     assert [store.reclaim_disk(1, 1) for _ in range(2)] == [(True, ["b"]), (False, ["b"])]
 
 

@@ -273,6 +273,15 @@ class Store:
         answer = self.ask("reclaim", verb="disk", needed=needed, wanted=wanted)
         return bool(answer.has_more), answer.names
 
+    def trim_surplus(self, kept_max=KEPT_MAX, disk_lack=0, disk_free=0, is_memory_short=False):
+        """Returns the same."""
+        answer = self.ask("trim_surplus", keep=30 * DAY, retention=DAY, blob_ttl=DAY, kept_max=kept_max,
+                          disk_lack=disk_lack, disk_free=disk_free, is_memory_short=is_memory_short)
+        return bool(answer.has_more), answer.names
+
+    def needed_blobs(self, *names, grace=0):
+        return self.ask("blobs_needed", grace=grace, names=names).names
+
     def begin_bulk(self, id, verb, filter, begun=None):
         """Returns the operation's fields, as does bulk()."""
         return by_name(self.ask("bulk", id=id, retention=DAY, verb=verb, filter=json.dumps(filter), begun=begun).bulk)
