@@ -9,8 +9,7 @@
  * only each worker's heartbeat.
  *
  * Each of the first 1,000 workers has its own connection, and their ticks are spread evenly. A tick waits for the
- * answers to the one before, so a simulated second takes longer if Redis cannot keep up. With -DRELEASE=3 or 4 it
- * builds with the store of 0.3.0 or 0.4.0, and makes the calls at the ticks at which that release does.
+ * answers to the one before, so a simulated second takes longer if Redis cannot keep up.
  */
 #include <jansson.h>
 #include <stdio.h>
@@ -24,7 +23,8 @@
 #include "common/store/tally.h"
 #include "loadtest/tool.h"
 
-#define TICKS 4 /* a second, as in worker/main.c */
+#define TICKS 4              /* a second, as in worker/main.c */
+#define UNUSED_KIND_TICKS 12 /* as in worker/inbox/lanes.c */
 #define STORES_MAX 1000
 #define SLOTS_MAX 1024
 #define KINDS_MAX 16
@@ -70,36 +70,7 @@ static void await_answers(const struct fleet *f)
         uv_run(uv_default_loop(), UV_RUN_ONCE);
 }
 
-/* ---- what differs between the releases ---- */
-
-#ifdef RELEASE
-enum { RENEW_TICK = 0, BEAT_TICK = 1, ACCOUNT_TICK = 2, OFFER_TICKS = 6 };
-#else /* as in worker/main.c */
-enum { RENEW_TICK = 1, BEAT_TICK = 1, ACCOUNT_TICK = 1, OFFER_TICKS = TICKS };
-#endif
-
-#if defined(RELEASE) && RELEASE == 3
-
-#define UNUSED_KIND_TICKS 4
-
-static void renew(struct fleet *f, const struct worker *w, int tick)
-{
-    for (int i = tick % TICKS; i < f->slots; i += TICKS)
-        store_renew(w->store, &w->leases[i], 0, false, on_answer, expect(f));
-}
-
-static void beat(struct fleet *f, const struct worker *w)
-{
-    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "bundles"), on_answer, expect(f));
-}
-
-static void offer(struct fleet *f, const struct worker *w) { (void)f, (void)w; }
-
-static void tally_slot_time(struct store *s, const char *sender) { (void)s, (void)sender; }
-
-#else
-
-#define UNUSED_KIND_TICKS 12 /* as in worker/inbox/lanes.c */
+/* ---- a worker ---- */
 
 static void on_renewed(void *ctx, const struct store_reply *reply)
 {
@@ -108,11 +79,11 @@ static void on_renewed(void *ctx, const struct store_reply *reply)
         tool_die("a lease was not renewed");
 }
 
-static void renew(struct fleet *f, const struct worker *w, int tick)
+static void renew(struct fleet *f, const struct worker *w)
 {
     struct store_renewal renewals[SLOTS_MAX];
 
-    if (tick % TICKS != RENEW_TICK || f->slots < 1)
+    if (f->slots < 1)
         return;
     for (int i = 0; i < f->slots; i++)
         renewals[i] = (struct store_renewal){.lease = &w->leases[i], .is_same = f->tick > 0 && !f->is_changing};
@@ -129,12 +100,6 @@ static void offer(struct fleet *f, const struct worker *w)
 {
     store_offer(w->store, w->name, sampled(f, "offer"), on_answer, expect(f));
 }
-
-static void tally_slot_time(struct store *s, const char *sender) { store_tally(s, sender, USE_SLOT_MS, 1000); }
-
-#endif
-
-/* ---- a worker ---- */
 
 static void report_lanes(struct fleet *f, const struct worker *w, int tick)
 {
@@ -157,23 +122,22 @@ static void account(struct fleet *f, const struct worker *w)
         l->cpu_ms += 997;
         l->peak_bytes += f->is_changing ? 4096 : 0;
         store_tally(w->store, l->msg->options[JOB_OPTION_sender], USE_CPU_US, 997000);
-        tally_slot_time(w->store, l->msg->options[JOB_OPTION_sender]);
+        store_tally(w->store, l->msg->options[JOB_OPTION_sender], USE_SLOT_MS, 1000);
     }
     while (store_tally_flush(w->store))
         uv_run(uv_default_loop(), UV_RUN_ONCE);
 }
 
+/* Like worker/main.c, makes all calls of a second in one tick. */
 static void run_tick(struct fleet *f, const struct worker *w, int tick)
 {
-    renew(f, w, tick);
-    if (tick % OFFER_TICKS == 1)
-        offer(f, w);
-    if (tick % TICKS == BEAT_TICK) {
-        beat(f, w);
-        report_lanes(f, w, tick);
-    }
-    if (tick % TICKS == ACCOUNT_TICK)
-        account(f, w);
+    if (tick % TICKS != 1)
+        return;
+    renew(f, w);
+    offer(f, w);
+    beat(f, w);
+    report_lanes(f, w, tick);
+    account(f, w);
     await_answers(f);
 }
 

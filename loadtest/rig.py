@@ -38,8 +38,8 @@ class Failed(Exception):
     """A sentence: why there is no number."""
 
 
-def built(name, build=BUILD):
-    path = os.path.join(build, name)
+def built(name):
+    path = os.path.join(BUILD, name)
     if not os.access(path, os.X_OK):
         raise Failed(f"{path} is missing: build it first (./run does)")
     return path
@@ -58,9 +58,8 @@ def wait_for(is_true, seconds, what):
 class Rig:
     """The servers; gateway and workers are started by those benchmarks that need them."""
 
-    def __init__(self, queue_type, prepare=None, build=BUILD):
-        """prepare: called with the broker (fleet.servers.RabbitMQ) before it starts. build: the daemons' folder."""
-        self.build = build
+    def __init__(self, queue_type, prepare=None):
+        """prepare: called with the broker (fleet.servers.RabbitMQ) before it starts."""
         self.queue_type = queue_type
         self.path = tempfile.mkdtemp(prefix="millrace-bench-")
         self.blobs = os.path.join(self.path, "blobs")
@@ -136,7 +135,7 @@ class Rig:
                "TMPDIR": self.path}
         env.update({f"MILLRACE_{key.upper()}": str(value) for key, value in settings.items()})
         log = self._folder.file("log", f"{name}-{self._count}.log")
-        return Program(name, [built(name, self.build)], env, log)
+        return Program(name, [built(name)], env, log)
 
     def start_gateway(self, **settings):
         self.port = free_port()

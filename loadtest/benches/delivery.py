@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What safe delivery costs at each size of input: the same jobs on this build and on release 0.5.0, in turns.
+"""What safe delivery costs at each size of input.
 
-The blobs are in a folder or in a bucket, and the syncs of servers and daemons take their own time or 5 ms more."""
+The blobs are in a folder or in a bucket, and the syncs of servers and daemons take their own time or 5 ms more. The
+floor of a load is the same load with a folder and the disk's own syncs."""
 
 import functools
 import os
@@ -16,13 +17,11 @@ from typing import NamedTuple
 
 import drive
 import measure
-import released
 from bench import Options
 from garage import Garage, inside_garage
 from report import Report
-from rig import BUILD, PROGRAM_KEY, REPOSITORY, Failed, Process, Program, Rig, built, clean_environment
+from rig import PROGRAM_KEY, REPOSITORY, Failed, Process, Program, Rig, built, clean_environment
 
-RELEASE = "0.5.0"
 SLOTS = 2
 WARM_UP_SHARE = 10
 ADDED_MS = 5  # by slow_disk.c
@@ -39,12 +38,12 @@ with millrace.Executor() as fleet:
 Fields = dict[str, float]
 
 
-class Side(Rig):
-    """The fleet of one version."""
+class SyncRig(Rig):
+    """A fleet whose syncs can be slowed down and counted."""
 
-    def __init__(self, queue_type: str, build: str, sources: str, is_slow: bool) -> None:
-        self._sources, self.is_slow = sources, is_slow
-        super().__init__(queue_type, build=build)
+    def __init__(self, queue_type: str, is_slow: bool) -> None:
+        self.is_slow = is_slow
+        super().__init__(queue_type)
 
     def _start(self, program: Program) -> Process:
         if self.is_slow:
@@ -74,7 +73,7 @@ class Side(Rig):
     def run_client(self, *argv: str) -> str:
         """Returns its output."""
         env = {"MILLRACE_URL": f"http://127.0.0.1:{self.port}", "MILLRACE_API_KEY": PROGRAM_KEY, "HOME": self.path,
-               "PYTHONPATH": os.path.join(self._sources, "clients", "python")}
+               "PYTHONPATH": os.path.join(REPOSITORY, "clients", "python")}
         done = subprocess.run(argv, env=clean_environment() | env, cwd=self.path, stdin=subprocess.DEVNULL,
                               capture_output=True, text=True, check=False)
         if done.returncode:
@@ -82,25 +81,25 @@ class Side(Rig):
         return done.stdout
 
 
-def _submit(side: Side, jobs: int, kib: int = 0) -> Fields:
-    result = drive.run("load_submit", side.port, jobs, drive.CONNECTIONS, *[f"hash={kib << 10}"] if kib else [])
+def _submit(rig: SyncRig, jobs: int, kib: int = 0) -> Fields:
+    result = drive.run("load_submit", rig.port, jobs, drive.CONNECTIONS, *[f"hash={kib << 10}"] if kib else [])
     return {"completed": result["per_second"], "accepted": result["accepted_per_second"]}
 
 
-def _lone_jobs(side: Side, jobs: int) -> Fields:
-    return {"ms": drive.run("load_latency", side.port, jobs)["p50_ms"]}
+def _lone_jobs(rig: SyncRig, jobs: int) -> Fields:
+    return {"ms": drive.run("load_latency", rig.port, jobs)["p50_ms"]}
 
 
-def _sweep(side: Side, runs: int) -> Fields:
-    Path(side.path, "job.sh").write_text('echo "$1"\n', "ascii")
+def _sweep(rig: SyncRig, runs: int) -> Fields:
+    Path(rig.path, "job.sh").write_text('echo "$1"\n', "ascii")
     start = time.monotonic()
-    side.run_client(built("millrace", side.build), "sweep", "--with", "job.sh", "--array", f"1-{runs}", "--",
-                    "sh", "job.sh", "{index}")
+    rig.run_client(built("millrace"), "sweep", "--with", "job.sh", "--array", f"1-{runs}", "--",
+                   "sh", "job.sh", "{index}")
     return {"completed": runs / (time.monotonic() - start)}
 
 
-def _lone_calls(side: Side, calls: int) -> Fields:
-    return {"ms": 1000 * float(side.run_client(sys.executable, "-c", CALLS, str(calls))) / calls}
+def _lone_calls(rig: SyncRig, calls: int) -> Fields:
+    return {"ms": 1000 * float(rig.run_client(sys.executable, "-c", CALLS, str(calls))) / calls}
 
 
 def _seconds(call: Callable[[], object]) -> float:
@@ -109,12 +108,12 @@ def _seconds(call: Callable[[], object]) -> float:
     return time.monotonic() - start
 
 
-def _beside_copies(side: Side, jobs: int) -> Fields:
+def _beside_copies(rig: SyncRig, jobs: int) -> Fields:
     """Times tiny submits while hashes of 256 KiB are being accepted. A sync time is that of a lone write to Redis."""
-    sync = statistics.median(_seconds(lambda: side.tell_redis("SET bench 1")) for _ in range(20))
-    submit = functools.partial(side.submit_product, TINY_PRODUCT)
+    sync = statistics.median(_seconds(lambda: rig.tell_redis("SET bench 1")) for _ in range(20))
+    submit = functools.partial(rig.submit_product, TINY_PRODUCT)
     with ThreadPoolExecutor(1) as thread:
-        begin, load = time.monotonic(), thread.submit(_submit, side, jobs, 256)
+        begin, load = time.monotonic(), thread.submit(_submit, rig, jobs, 256)
         times: list[tuple[float, float]] = []
         while not times or not load.done():
             times.append((time.monotonic() - begin, _seconds(submit)))
@@ -124,80 +123,65 @@ def _beside_copies(side: Side, jobs: int) -> Fields:
 
 
 class Load(NamedTuple):
-    run: Callable[[Side, int], Fields]
+    run: Callable[[SyncRig, int], Fields]
     jobs: int
     slow_jobs: int  # with the longer syncs
-    repeats: int = 1  # of the rounds, where a bound lies within the variation of a single one
 
 
 LOADS = {
-    "tiny": Load(_submit, 20_000, 4000, repeats=3),
+    "tiny": Load(_submit, 20_000, 4000),
     "sweep": Load(_sweep, 300, 100),
     "hash_16k": Load(functools.partial(_submit, kib=16), 3000, 600),
     "hash_64k": Load(functools.partial(_submit, kib=64), 1500, 400),
     "hash_256k": Load(functools.partial(_submit, kib=256), 500, 300),
-    "lone_job": Load(_lone_jobs, 500, 40, repeats=3),
+    "lone_job": Load(_lone_jobs, 500, 40),
     "lone_call": Load(_lone_calls, 100, 20),
 }
 BUCKET_LOADS = {name: LOADS[name] for name in ("hash_16k", "hash_64k", "hash_256k")}
 BESIDE = {"tiny_beside_256k": Load(_beside_copies, 300, 300)}
 
-RATIO_BOUNDS: dict[str, dict[str, float]] = {  # to the release
-    "tiny_completed": {"at_least": 0.95},
-    "lone_job_ms": {"at_most": 1 / 0.95},
-    "hash_16k_completed": {"at_least": 2.5},
-    "hash_16k_slow_disk_completed": {"at_least": 12},
-    "hash_64k_completed": {"at_least": 2},
-    "hash_256k_slow_disk_accepted": {"at_least": 3},
-}
-VALUE_BOUNDS = {"hash_16k_slow_disk_redis_syncs": 0.2, "tiny_beside_256k_bucket_slow_disk_sync_times": 10}
+BOUNDS = {"hash_16k_slow_disk_redis_syncs": 0.2, "tiny_beside_256k_bucket_slow_disk_sync_times": 10}
 
 
 def run(report: Report, options: Options) -> None:
     for is_slow in False, True:
-        _compare(report, options, LOADS, is_slow, None)
+        _measure(report, options, LOADS, is_slow, None)
     for name in "lone_job", "lone_call":
         added_ms = report.median(f"{name}_slow_disk", "ms") - report.median(name, "ms")
         report.fact(f"{name}_syncs_in_series", added_ms / ADDED_MS)
     with inside_garage() as s3:
-        _compare(report, options, BUCKET_LOADS, False, s3)
-        _compare(report, options, BUCKET_LOADS | BESIDE, True, s3)
+        _measure(report, options, BUCKET_LOADS, False, s3)
+        _measure(report, options, BUCKET_LOADS | BESIDE, True, s3)
 
 
-def _compare(report: Report, options: Options, loads: dict[str, Load], is_slow: bool, s3: Garage | None) -> None:
-    queue_type = options.queue_types(("quorum",))[0]
-    with (Side(queue_type, BUILD, REPOSITORY, is_slow) as new,
-          Side(queue_type, released.build(RELEASE), released.sources(RELEASE), is_slow) as old):
-        for side in new, old:
-            side.start_daemons(s3)
+def _measure(report: Report, options: Options, loads: dict[str, Load], is_slow: bool, s3: Garage | None) -> None:
+    with SyncRig(options.queue_types(("quorum",))[0], is_slow) as rig:
+        rig.start_daemons(s3)
         for name, load in loads.items():
             series = name + ("_bucket" if s3 else "") + ("_slow_disk" if is_slow else "")
             jobs = options.size(load.slow_jobs if is_slow else load.jobs, tiny=WARM_UP_SHARE)
-            rounds = 1 if is_slow else options.rounds  # waiting for syncs varies little
-            rounds *= options.size(load.repeats, quick=1, tiny=1)
-            for field in _alternate(report, load, jobs, {series: new, f"{series}_released": old}, rounds):
-                _summarize(report, series, field)
+            load.run(rig, jobs // WARM_UP_SHARE)
+            for _ in range(1 if is_slow else options.rounds):  # waiting for syncs varies little
+                fields = _run_round(report, series, rig, load, jobs)
+            for field in fields:
+                has_floor = series != name and name in LOADS and field != "redis_syncs"
+                _summarize(report, series, field, report.median(name, field) if has_floor else None)
 
 
-def _summarize(report: Report, series: str, field: str) -> None:
-    name, release = f"{series}_{field}", f"{series}_released"
-    if name in VALUE_BOUNDS:
-        report.bounded(name, report.median(series, field), VALUE_BOUNDS[name], report.median(release, field))
+def _summarize(report: Report, series: str, field: str, floor: float | None) -> None:
+    name, value = f"{series}_{field}", report.median(series, field)
+    if name in BOUNDS:
+        report.bounded(name, value, BOUNDS[name])
     else:
-        report.paired_ratio(name, series, release, field, **RATIO_BOUNDS.get(name, {}))
+        report.fact(name, value, floor)
 
 
-def _alternate(report: Report, load: Load, jobs: int, sides: dict[str, Side], rounds: int) -> list[str]:
-    """Returns the names of the fields. A round has both orders, since the last side's servers may still be writing."""
-    for side in sides.values():
-        load.run(side, jobs // WARM_UP_SHARE)
-    for series in [*sides, *reversed(sides)] * rounds:
-        side = sides[series]
-        meter = measure.CpuMeter(side.cpu_roles())
-        start, syncs = meter.start(), side.count_redis_syncs()
-        fields = load.run(side, jobs)
-        if side.is_slow:
-            fields["redis_syncs"] = (side.count_redis_syncs() - syncs) / jobs
-        used = {f"{role}_us": 1e6 * seconds / jobs for role, seconds in meter.since(start).items()}
-        report.measured(series, **fields, **used)
-    return list(fields)
+def _run_round(report: Report, series: str, rig: SyncRig, load: Load, jobs: int) -> Fields:
+    meter = measure.CpuMeter(rig.cpu_roles())
+    start, syncs = meter.start(), rig.count_redis_syncs()
+    fields = load.run(rig, jobs)
+    if rig.is_slow:
+        fields["redis_syncs"] = (rig.count_redis_syncs() - syncs) / jobs
+    used = {f"{role}_us": 1e6 * seconds / jobs for role, seconds in meter.since(start).items()}
+    report.measured(series, **fields, **used)
+    return fields

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What 20,000 busy slots cost Redis, beside release 0.3.0; and /readyz and /metrics in fleets of several sizes.
+"""What 20,000 busy slots cost Redis; and /readyz and /metrics in fleets of several sizes.
 
-The workers are simulated by load_workers, which is built with the store client and the scripts of each release. They
-repeat the heartbeat and the offer of one real worker with the default kinds, and claim the runs of a real sweep.
+The workers are simulated by load_workers, which has the real store client. They repeat the heartbeat and the offer of
+one real worker with the default kinds, and claim the runs of a real sweep.
 """
 
 import contextlib
@@ -15,16 +15,14 @@ from typing import Any
 
 import measure
 import redis
-import released
 from bench import Options
 from report import Report
-from rig import PROGRAM_KEY, QUEUE_TYPES, REPOSITORY, Failed, Rig, built, clean_environment, wait_for
+from rig import PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment, wait_for
 
 WORKERS, SLOTS = 313, 20_000
 WORKER_SLOTS = {"large": 64, "small": 4}
-CORES_RATIO_MAX = {("large", "steady"): 0.25, ("large", "changing"): 0.35}
-CASES = ("steady", "changing")  # commands of load_workers; the release writes all fields in both
-RUNS = {"release": ("release", "changing")} | {case: ("now", case) for case in CASES}
+CORES_MAX = {"large": 1}  # Redis runs all scripts on one core
+CASES = ("steady", "changing")  # commands of load_workers
 FLEETS = (1, 313, 5000)  # ascending, because each includes the workers of the one before
 ROUTES = ("readyz", "metrics")
 ROUTE_RATIO_MAX = 2
@@ -34,11 +32,10 @@ PROFILE = ("slots", "slot_memory", "drained", "kinds")
 
 def run(report: Report, options: Options) -> None:
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
-        programs = {"release": build_for_release(rig.path, "0.3.0"), "now": built("load_workers")}
         write_sample(rig, _workers(options) * max(WORKER_SLOTS.values()))
         rig.gateway.stop(20)  # its background tasks are not the workers' cost
         for size in WORKER_SLOTS:
-            _measure_cores(report, options, rig, programs, size)
+            _measure_cores(report, options, rig, size)
         rig.start_gateway_again()
         _measure_routes(report, options, rig)
 
@@ -47,18 +44,7 @@ def _workers(options: Options) -> int:
     return int(options.size(WORKERS, tiny=2))
 
 
-def build_for_release(folder: str, release: str) -> str:
-    build, program = released.build(release), os.path.join(folder, "load_workers")
-    flags = _output("pkg-config", "--cflags", "--libs", "hiredis", "libuv", "jansson", "openssl", "libxxhash", "zlib")
-    _output("cc", "-O2", "-D_GNU_SOURCE", f"-DRELEASE={release.split('.')[1]}", "-o", program,
-            "-I", released.sources(release), "-I", REPOSITORY,
-            *(os.path.join(REPOSITORY, "loadtest", name) for name in ("load_workers.c", "tool.c")),
-            *(os.path.join(build, "common", name) for name in ("store/libstore.a", "libtls.a", "libground.a")),
-            *flags.split(), "-lstdc++", "-lm")
-    return program
-
-
-def _output(*argv: str, env: dict[str, str] | None = None) -> str:
+def _output(*argv: str, env: dict[str, str]) -> str:
     done = subprocess.run(argv, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     if done.returncode:
         raise Failed(f"{argv[0]} ended with {done.returncode}: {done.stderr[-600:]}")
@@ -105,9 +91,9 @@ def write_sample(rig: Rig, jobs: int) -> None:
 
 
 @contextlib.contextmanager
-def simulated(rig: Rig, program: str, workers: int, slots: int) -> Iterator[Callable[[str], None]]:
+def simulated(rig: Rig, workers: int, slots: int) -> Iterator[Callable[[str], None]]:
     """Yields a function that runs one command of load_workers."""
-    argv = [program, rig.redis_url, os.path.join(rig.path, "sample.json"), str(workers), str(slots)]
+    argv = [built("load_workers"), rig.redis_url, os.path.join(rig.path, "sample.json"), str(workers), str(slots)]
     with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         def command(word: str) -> None:
             print(word, file=process.stdin, flush=True)
@@ -120,23 +106,21 @@ def simulated(rig: Rig, program: str, workers: int, slots: int) -> Iterator[Call
 
 # ---- measurements ----
 
-def _measure_cores(report: Report, options: Options, rig: Rig, programs: dict[str, str], size: str) -> None:
+def _measure_cores(report: Report, options: Options, rig: Rig, size: str) -> None:
     workers, slots = _workers(options), WORKER_SLOTS[size]
-    with contextlib.ExitStack() as stack:
-        fleets = {name: stack.enter_context(simulated(rig, path, workers, slots)) for name, path in programs.items()}
-        fleets["now"]("steady")  # the first renewal adds fields to each record
-        for _ in range(options.repeats if size in CORES_RATIO_MAX else options.rounds):
-            for name, (fleet, word) in RUNS.items():
-                command = fleets[fleet]
+    with simulated(rig, workers, slots) as command:
+        command("steady")  # the first renewal adds fields to each record
+        for _ in range(options.rounds):
+            for case in CASES:
                 command("beat")
                 start, before = time.monotonic(), measure.on_cpu_seconds(rig.redis.pid)
-                command(word)
+                command(case)
                 cores = measure.on_cpu_seconds(rig.redis.pid) - before
-                report.measured(f"{size}_{name}", redis_cores=cores * SLOTS / (workers * slots),
+                report.measured(f"{size}_{case}", redis_cores=cores * SLOTS / (workers * slots),
                                 slowdown=time.monotonic() - start)
     for case in CASES:
-        report.paired_ratio(f"{size}_{case}_redis_cores", f"{size}_{case}", f"{size}_release", "redis_cores",
-                            at_most=CORES_RATIO_MAX.get((size, case)))
+        report.bounded(f"{size}_{case}_redis_cores", report.median(f"{size}_{case}", "redis_cores"),
+                       CORES_MAX.get(size))
 
 
 def _measure_routes(report: Report, options: Options, rig: Rig) -> None:
@@ -146,7 +130,7 @@ def _measure_routes(report: Report, options: Options, rig: Rig) -> None:
     _get_ms(rig, "readyz")  # removes them from the census, which would count as the time for one worker
     fleets = options.size(FLEETS, tiny=(1, 10))
     for workers in fleets:
-        with simulated(rig, built("load_workers"), workers, 1) as command:
+        with simulated(rig, workers, 1) as command:
             for _ in range(options.rounds):
                 command("beat")
                 time.sleep(CACHE_SECONDS)

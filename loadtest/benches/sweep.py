@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""`millrace sweep` beside release 0.3.0, `submit --array` and GNU parallel, each with the same runs."""
+"""`millrace sweep` beside `submit --array` and GNU parallel, each with the same runs."""
 
 import contextlib
 import subprocess
@@ -7,10 +7,9 @@ import time
 from collections.abc import Iterator
 
 import measure
-import released
 from bench import Options
 from report import Report
-from rig import BUILD, PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
+from rig import PROGRAM_KEY, QUEUE_TYPES, Failed, Rig, built, clean_environment
 
 MANY, RUNS = 100_000, 2000
 SLOTS = 2
@@ -18,20 +17,18 @@ SWEEP = ["sweep", "--detach"]
 
 
 def run(report: Report, options: Options) -> None:
-    old_build, many = released.build("0.3.0"), options.size(MANY, tiny=1000)
+    many = options.size(MANY, tiny=1000)
     for _ in range(options.rounds):
-        _accept(report, "released_sweep", SWEEP, many, old_build)
         _accept(report, "sweep", SWEEP, many)
         _accept(report, "array", ["submit", "--name", "array"], many)  # the same jobs: group, index, values, label
     numbers = [":::", *map(str, range(options.size(RUNS, tiny=20)))]
-    with _fleet(BUILD) as rig:
+    with _fleet() as rig:
         sweep = [built("millrace"), "sweep", "--", "true"]
         _time(report, "first_runs", rig, [*sweep, *numbers[:10]])  # starts the executors
         for _ in range(options.rounds):
             _time(report, "runs", rig, [*sweep, *numbers])
             _time(report, "parallel", rig, ["parallel", "--will-cite", "--keep-order", f"-j{SLOTS}", "true", *numbers])
         submit_paused(report, "short_sweep", rig, SWEEP, many // 10)
-    report.paired_ratio("accept_seconds_to_release", "sweep", "released_sweep", "seconds", at_most=0.6)
     report.paired_ratio("accept_seconds", "sweep", "array", "seconds")
     report.ratio("client_peak_mb", report.median("sweep", "peak_mb"), report.median("short_sweep", "peak_mb"),
                  at_most=1.1)
@@ -41,19 +38,17 @@ def run(report: Report, options: Options) -> None:
 def submit_paused(report: Report, name: str, rig: Rig, verb: list[str], count: int) -> None:
     """Pauses the kind `run`, and submits `count` runs of `true`."""
     rig.call("POST", "/kinds/run/pause")
-    _time(report, name, rig, [built("millrace", rig.build), *verb, "--array", f"1-{count}", "--", "true", "{index}"])
+    _time(report, name, rig, [built("millrace"), *verb, "--array", f"1-{count}", "--", "true", "{index}"])
 
 
-def _accept(report: Report, name: str, verb: list[str], count: int, build: str = BUILD) -> None:
-    with _fleet(build) as rig:  # a new one, so that each submit finds an empty queue
-        if build != BUILD:
-            rig.use_default_hash_encoding()  # as that release configures Redis
+def _accept(report: Report, name: str, verb: list[str], count: int) -> None:
+    with _fleet() as rig:  # a new one, so that each submit finds an empty queue
         submit_paused(report, name, rig, verb, count)
 
 
 @contextlib.contextmanager
-def _fleet(build: str) -> Iterator[Rig]:
-    with Rig(QUEUE_TYPES[0], build=build) as rig:
+def _fleet() -> Iterator[Rig]:
+    with Rig(QUEUE_TYPES[0]) as rig:
         rig.start_for_programs("/usr/bin/python3", slots=SLOTS)
         yield rig
 

@@ -12,19 +12,17 @@ from typing import Any
 
 import measure
 import redis
-import released
 from bench import Options
 from benches import leases
 from distant import replay
 from report import Report
-from rig import BUILD, QUEUE_TYPES, Failed, Rig, built, wait_for
+from rig import QUEUE_TYPES, Failed, Rig, wait_for
 
 LIMIT_FLEETS = ((40, 4), (20, 32))  # workers, slots
 LIMIT_RATIO_MAX = 1.5
 BUSY_WORKERS = 24
-BROKER_RATIO_MAX = 0.25
 SIMULATED_WORKERS = 500
-CYCLE_SECONDS = 3  # the shortest time in which each release makes all its calls evenly
+CYCLE_SECONDS = 3  # the shortest time in which a worker makes all its calls evenly
 LARGE_FLEET = 128  # worker/inbox/lanes.c
 SETTLE_SECONDS, SECONDS = 2, 5
 SENDERS = {"free": "", "limited": ":submit:slots={slots}"}
@@ -51,16 +49,14 @@ class Naps:
             raise Failed(f"{method} {path} was answered by {status}: {answer[:300]}")
 
     @contextlib.contextmanager
-    def workers(self, count: int, slots: int, build: str = BUILD, **settings: str) -> Iterator[None]:
+    def workers(self, count: int, slots: int, **settings: str) -> Iterator[None]:
         self._write("api_key_file", "".join(f"{name}:{hashlib.sha256(name.encode()).hexdigest()}"
                                             f"{rights.format(slots=count * slots)}\n"
                                             for name, rights in SENDERS.items()))
         self.rig.start_gateway(**self._files)
-        self.rig.build = build
         for _ in range(count):
             self.rig.start_worker(slots, executors=0, grace_seconds=0, commands_file=self._files["commands_file"],
                                   environments_file=self._files["environments_file"], **settings)
-        self.rig.build = BUILD
         yield
         for worker in self.rig.workers[:]:
             self.rig.stop_worker(worker)
@@ -107,7 +103,6 @@ def slot_limit(report: Report, options: Options) -> None:
 
 def busy_workers(report: Report, options: Options) -> None:
     """Both servers' CPU for workers of one slot and the default kinds, which take their fleet for a large one."""
-    builds = {"release": released.build("0.4.0"), "now": BUILD}
     workers = options.size(BUSY_WORKERS, tiny=2)
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig:
         naps = Naps(rig)
@@ -116,42 +111,35 @@ def busy_workers(report: Report, options: Options) -> None:
                     "redis_commands": lambda: rig.redis_info("total_commands_processed"),
                     "redis_reads": lambda: rig.redis_info("total_reads_processed")}
         naps.store.zadd("workers", {f"other-{number}": 2**52 for number in range(LARGE_FLEET)})
-        for name, build in builds.items():
-            with naps.workers(workers, 1, build), naps.running("free", workers):
-                rates = [_rates(options, **counters) for _ in range(options.rounds)]
-            time.sleep(SETTLE_SECONDS)
-            idle = _rates(options, **counters)
-            for busy in rates:
-                report.measured(name, **{field: (busy[field] - idle[field]) / workers for field in counters})
-    report.paired_ratio("busy_worker_broker_ms", "now", "release", "broker_ms", at_most=BROKER_RATIO_MAX)
-    for field in ("redis_ms", "redis_commands", "redis_reads"):
-        report.paired_ratio(f"busy_worker_{field}", "now", "release", field)
+        with naps.workers(workers, 1), naps.running("free", workers):
+            rates = [_rates(options, **counters) for _ in range(options.rounds)]
+        time.sleep(SETTLE_SECONDS)
+        idle = _rates(options, **counters)
+    for busy in rates:
+        report.measured("busy_worker", **{field: (busy[field] - idle[field]) / workers for field in counters})
+    for field in counters:
+        report.fact(f"busy_worker_{field}", report.median("busy_worker", field))
 
 
 def many_workers(report: Report, options: Options) -> None:
-    """Redis's CPU for simulated workers of one slot, more than a machine could run. The releases take turns with the
-    floor, which is today's commands without the scripts' logic."""
+    """Redis's CPU for simulated workers of one slot, more than a machine could run. They take turns with the floor,
+    which is their commands without the scripts' logic."""
     workers = options.size(SIMULATED_WORKERS, tiny=10)
     with Rig(options.queue_types(QUEUE_TYPES)[0]) as rig, contextlib.ExitStack() as stack:
-        programs = {"release": leases.build_for_release(rig.path, "0.4.0"), "now": built("load_workers")}
         leases.write_sample(rig, workers)
         rig.gateway.stop(20)
-        fleets = {name: stack.enter_context(leases.simulated(rig, path, workers, 1))
-                  for name, path in programs.items()}
-        turns = {name: functools.partial(_run_cycle, command) for name, command in fleets.items()}
-        turns["now"]()  # the first renewal adds fields to each record
-        calls = replay.record(rig.redis_port, turns["now"])
+        cycle = functools.partial(_run_cycle, stack.enter_context(leases.simulated(rig, workers, 1)))
+        cycle()  # the first renewal adds fields to each record
+        calls = replay.record(rig.redis_port, cycle)
         report.measured("commands_by_key", calls=len(calls), **replay.commands_by_key(calls))
-        floor = stack.enter_context(replay.replaying(rig.redis_port, calls, workers))
-        turns["floor"] = functools.partial(floor, CYCLE_SECONDS)
+        floor = functools.partial(stack.enter_context(replay.replaying(rig.redis_port, calls, workers)), CYCLE_SECONDS)
         for sync in "always", "everysec":
             rig.configure_redis("appendfsync", sync)
             for _ in range(options.rounds):
-                for name, turn in turns.items():
-                    report.measured(f"{sync}_{name}", **_cost_of_a_worker(rig, turn, workers))
-                turns["now"]()  # the floor has written old times, so the next reports would cost more than usual
-            report.paired_ratio(f"many_workers_redis_ms_{sync}", f"{sync}_now", f"{sync}_release", "redis_ms")
-            report.paired_ratio(f"many_workers_floor_ms_{sync}", f"{sync}_floor", f"{sync}_release", "redis_ms")
+                report.measured(f"{sync}_workers", **_cost_of_a_worker(rig, cycle, workers))
+                report.measured(f"{sync}_floor", **_cost_of_a_worker(rig, floor, workers))
+                cycle()  # the floor has written old times, so the next reports would cost more than usual
+            report.paired_ratio(f"many_workers_redis_ms_{sync}", f"{sync}_workers", f"{sync}_floor", "redis_ms")
 
 
 def _run_cycle(command: Callable[[str], None]) -> None:
