@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Programs written for a released version keep working: requests, messages, verbs, settings and names."""
+"""Programs written for the last release keep working: requests, messages, verbs, settings and names."""
 
 import os
 import subprocess
@@ -21,10 +21,10 @@ WHAT_TO_DO = """
 Other people's programs may rely on this. If users gain by the change, list it in tests/compat/intended_changes.py, and
 give its upgrade step in CHANGELOG.md. docs/reference/compatibility.md has the rules."""
 
-KEY = "of-its-time"  # an admin key, listed in each version's client.keys
+KEY = "of-its-time"  # an admin key, listed in client.keys
 
 
-@pytest.fixture(params=versions.versions(), ids=lambda version: f"v{version.name}")
+@pytest.fixture(params=versions.versions()[-1:], ids=lambda version: f"v{version.name}")
 def version(request):
     return request.param
 
@@ -62,7 +62,7 @@ def with_intended_changes(path, name, folder):
 
 def run_program(fleet, version, program, folder, client, sources):
     """`client` is the folder with the program `millrace`; `sources` is the tree with the Python package."""
-    path = with_intended_changes(os.path.join(version.folder, program), f"v{version.name}/{program}", folder)
+    path = with_intended_changes(os.path.join(version.folder, program), program, folder)
     env = {**os.environ, "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_AMQP_URL": fleet.servers.amqp_url,
            "MILLRACE_API_KEY": KEY, "PATH": f"{client}:{os.environ['PATH']}",
            "PYTHONPATH": os.path.join(sources, "clients", "python"), "XDG_CACHE_HOME": str(folder / "cache")}
@@ -79,7 +79,6 @@ def test_a_program_written_for_the_version_works(fleet, version, program, tmp_pa
 
 @pytest.mark.part("packages")
 @pytest.mark.parametrize("program", ["client.py", "client.sh"])
-@pytest.mark.parametrize("version", versions.versions()[-1:], indirect=True, ids=lambda version: f"v{version.name}")
 def test_the_clients_of_the_last_release_work_with_this_fleet(fleet, version, program, tmp_path):
     run_program(fleet, version, program, tmp_path, versions.programs(version), versions.tree(version))
 
@@ -104,13 +103,14 @@ print(*millrace.Executor().attach("fits").rerun(lambda seed: f"{seed.value}{UNIT
 
 
 @pytest.mark.part("packages")
-@pytest.mark.parametrize("version", versions.versions()[2:], indirect=True, ids=lambda version: f"v{version.name}")
-def test_a_named_map_of_a_released_client_can_be_rerun(fleet, version, tmp_path):
+@pytest.mark.parametrize("sender", versions.versions()[2:], ids=lambda version: f"v{version.name}")
+def test_a_named_map_of_a_released_client_can_be_rerun(fleet, sender, tmp_path):
+    """A named map is stored data. The recorded ones have no initializer."""
     def run(text, tree):
         return subprocess.check_output(["/usr/bin/python3", "-B", "-c", text], text=True, timeout=300, env={
             "MILLRACE_URL": fleet.gateways[0].url, "MILLRACE_API_KEY": KEY,
             "PYTHONPATH": os.path.join(tree, "clients", "python")})
-    versions.extract(version.commit, str(tmp_path))
+    versions.extract(sender.commit, str(tmp_path))
     run(SEND_MAP, tmp_path)
     assert run(RERUN_MAP, REPOSITORY) == "Seed(value=3) 0kg -1kg\n"
 

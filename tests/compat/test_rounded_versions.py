@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Products of large integers that release 0.6.0 has completed or queued. It rounded them, and marked them `rounded`."""
 
-from old_daemons import released
+import versions
+from harness import BUILD
 
 LARGE = 3037000499  # its square is odd, and has 63 bits
 ROUNDED = {"A": [[LARGE], [1]], "B": [[LARGE]]}
@@ -14,8 +15,8 @@ def test_rounded_results_keep_their_mark_and_queued_products_are_exact_or_fail(f
     def submit(operands, **params):
         return fleet.call("POST", "/matrix_multiplication", json=operands, params=params).json()["id"]
 
-    with released(fleet, 6):
-        old, worker = fleet.start_gateway(), fleet.start_worker()
+    fleet.build = versions.programs(versions.numbered(6))
+    old, worker = fleet.start_gateway(), fleet.start_worker()
     long = {"A": [[LARGE]] * 2000, "B": [[LARGE]]}  # its result is in a blob
     completed = [submit(ROUNDED), submit(long), submit(ROUNDED, **TILED)]
     for job in completed:
@@ -26,9 +27,10 @@ def test_rounded_results_keep_their_mark_and_queued_products_are_exact_or_fail(f
     failing = [submit(operands, **way) for operands in (ROUNDED, MISREAD) for way in ways]
     cron = {"cron": "0 0 29 2 *", "job": {"kind": "matrix", "input": ROUNDED}}
     schedule = fleet.call("POST", "/schedules", json=cron).json()["id"]
-    fleet.start_gateway()
     old.stop()
     fleet.gateways.remove(old)
+    fleet.build = BUILD
+    fleet.start_gateway()
     fleet.start_worker()
 
     assert fleet.job(completed[0])["verified"]["rounded"] is True

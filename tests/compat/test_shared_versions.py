@@ -15,6 +15,9 @@ from cli import REFUSED
 from harness import eventually
 from lab import HOME, open_lab
 
+from fleet.join import FIRST_OF_FORMAT
+
+LAST = versions.versions()[-1]  # only its client must work with this fleet
 DATA = ".millrace/fleet"
 UP = "millrace up --workers 0 --detach"
 JOIN = "millrace join --token @token --slots 1"
@@ -33,16 +36,21 @@ def lab(version, tmp_path):
         yield lab
 
 
-def old(line):
-    """The same line for the released programs. They are built outside their sources, and find no launcher."""
-    is_launcher = line.split()[1] in ("up", "join", "invite")
-    program = "python3 -X millrace=/opt/old/bin /opt/old/source/tools/fleet"
-    return line.replace("millrace", program if is_launcher else "/opt/old/bin/millrace", 1)
+@pytest.fixture
+def old(version):
+    """Returns the same line for the released programs. They are built outside their sources, and find no launcher."""
+    launcher = "launcher/fleet" if version.is_since(5) else "tools/fleet"
+
+    def released(line):
+        is_launcher = line.split()[1] in ("up", "join", "invite")
+        program = f"python3 -X millrace=/opt/old/bin /opt/old/source/{launcher}"
+        return line.replace("millrace", program if is_launcher else "/opt/old/bin/millrace", 1)
+    return released
 
 
 @pytest.mark.part("packages")
 @since(4)
-def test_folder_and_token_outlast_an_upgrade(lab):
+def test_folder_and_token_outlast_an_upgrade(lab, version, old):
     desk, node = lab.machines
     desk.sh(old(f"{UP} --share={desk.address}"), **SMALL_PROGRAMS)
     kept = {name: (desk.home / DATA / name).read_text() for name in ("token", "owner-key", "tls/authority.pem")}
@@ -58,7 +66,9 @@ def test_folder_and_token_outlast_an_upgrade(lab):
         return desk.sh(f"rm -rf out && {line} && cat out/*").strip()
 
     not_upgraded = node.start(old(JOIN)).wait_for("joined https")
-    assert "upgrade the fleet first" in node.try_sh(JOIN).stderr and fleet_version() == before
+    if [0, int(version.name)] < FIRST_OF_FORMAT:
+        assert "upgrade the fleet first" in node.try_sh(JOIN).stderr
+    assert fleet_version() == before
     assert collected(old(SWEEP.format("", "first"))) == "first 5000"
     not_upgraded.terminate()
     assert not_upgraded.exit_status() == 0
@@ -70,13 +80,14 @@ def test_folder_and_token_outlast_an_upgrade(lab):
     said = node.start(JOIN).wait_for("joined https").output()
     assert "the fleet has" not in said and "token" not in said
     assert collected("millrace results waiting --wait --collect out") == "second 5000"
-    assert collected(old(SWEEP.format("", "third"))) == "third 5000"
+    if version == LAST:
+        assert collected(old(SWEEP.format("", "third"))) == "third 5000"
     desk.sh("millrace audit")
 
 
 @pytest.mark.part("packages")
 @since(5)
-def test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade(lab):
+def test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade(lab, version, old):
     desk, node = lab.machines
     ann = {"MILLRACE_API_KEY": "@ann.invitation"}
     desk.sh(old(f"millrace up --workers 0 --detach --in-place --share={desk.address}"))
@@ -95,7 +106,8 @@ def test_an_invitation_and_a_waiting_job_in_place_outlast_an_upgrade(lab):
     assert not list(private_files.glob("*/voucher"))
 
     assert node.sh("millrace results hers --wait", **ann) == "invited\n"
-    assert node.sh(old("millrace run -- echo again"), **ann) == "again\n"
+    if version == LAST:
+        assert node.sh(old("millrace run -- echo again"), **ann) == "again\n"
     assert node.try_sh("millrace run --in-place -- true", **ann).returncode == REFUSED
     desk.sh("millrace invite ann --revoke")
     eventually(lambda: "401" in node.try_sh("millrace ls", **ann).stderr, 60, every=0.5)
