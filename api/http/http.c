@@ -18,7 +18,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/hex.h"
 #include "common/inflate.h"
 #include "api/http/origin.h"
 #include "api/http/target.h"
@@ -28,6 +27,7 @@
 #include "common/clock.h"
 #include "common/job/job.h"
 #include "common/log.h"
+#include "common/net/url.h"
 
 #define CONNECTION_BYTES 32768 /* per connection: the head, and of a body as much as is left of it at one time */
 #define HEAD_SLACK_MS 30000    /* a head takes at most this and the idle time, a body this and its length at */
@@ -274,9 +274,9 @@ static const char *path_of(const char *target, char host[static HOST_BYTES])
     return target[scheme + len] ? target + scheme + len : "/";
 }
 
-/* A client that appends a link to the gateway's URL, as millrace 0.2.0 and the examples do, sends the prefix twice, and
- * the proxy removes it once. Only routes with an id are found this way, so that a proxy's rule for a path such as
- * /metrics cannot be evaded. */
+/* A client that appends a link to the gateway's URL, as the examples do, sends the prefix twice, and the proxy removes
+ * it once. Only routes with an id are found this way, so that a proxy's rule for a path such as /metrics cannot be
+ * evaded. */
 static void route_appended_link(struct request *r, const char *path)
 {
     size_t len = strlen(r->prefix);
@@ -588,25 +588,10 @@ static void on_tick(uv_timer_t *tick)
         pem_files_poll(h->certificate);
 }
 
-size_t http_unescape(char *text)
-{
-    char *out = text;
-
-    for (const char *in = text; *in; in++) {
-        int high = *in == '%' ? hex_value(in[1]) : -1, low = high >= 0 ? hex_value(in[2]) : -1;
-        int byte = low >= 0 ? high * 16 + low : 0;
-
-        *out++ = byte ? (char)byte : *in;
-        in += byte ? 2 : 0;
-    }
-    *out = 0;
-    return (size_t)(out - text);
-}
-
 static size_t unescape(void *ctx, struct MHD_Connection *connection, char *text)
 {
     (void)ctx, (void)connection;
-    return http_unescape(text);
+    return url_unescape_text(text);
 }
 
 static void on_check(uv_check_t *check)

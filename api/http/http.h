@@ -196,9 +196,6 @@ bool request_has_left(const struct request *r);
  * for a client that closed its side together with the request: that one may still read. */
 bool request_was_given_up(const struct request *r);
 
-/* Undoes %-escapes in place, but for %00: an escaped NUL would cut the text short. Returns the new length. */
-size_t http_unescape(char *text);
-
 /* Calls fn for each query parameter in order, value "" without one; stops at the first error. A value that is
  * not UTF-8 is refused by name. */
 enum err request_each_query(struct request *r,

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "api/http/http.h"
+#include "common/net/url.h"
 
 #define PARAMS_TAKEN_MAX 32
 #define DIGITS_MAX 18
@@ -179,7 +180,7 @@ enum err request_each_variable(const struct request *r, query_param_fn *fn, void
         return fault_set(why, ERR_PARAM, "Millrace-Set has a NUL, which no variable may have; the text %%00 is %%2500");
     rest = pairs = xstrdup(header);
     for (char *pair; !e && (pair = strsep(&rest, "&"));) {
-        (void)http_unescape(pair);
+        (void)url_unescape_text(pair);
         e = fn(ctx, "set", pair, why);
     }
     free(pairs);

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "api/http/http.h"
+#include "common/net/url.h"
 
 #define HAS_VALUE "="
 #define HAS_NUL "0" /* a value with %00 */
@@ -16,7 +16,7 @@ static void put_unescaped(struct buf *list, char *text)
 {
     for (char *plus = text; (plus = strchr(plus, '+'));)
         *plus = ' ';
-    buf_append(list, text, http_unescape(text) + 1);
+    buf_append(list, text, url_unescape_text(text) + 1);
 }
 
 void target_take_query(char *target, struct buf *list)

@@ -9,21 +9,26 @@
 
 bool url_unescape(const char *p, const char *end, char *out, size_t size)
 {
-    while (p < end && size > 1) {
-        if (*p == '%') {
-            if (end - p < 3 || hex_value(p[1]) < 0 || hex_value(p[2]) < 0)
-                return false;
-            *out = (char)(hex_value(p[1]) * 16 + hex_value(p[2]));
-            if (!*out++)
-                return false;
-            p += 3;
-        } else {
-            *out++ = *p++;
-        }
-        size--;
+    bool is_valid = true;
+
+    for (; p < end && size > 1; size--) {
+        int high = *p == '%' && end - p >= 3 ? hex_value(p[1]) : -1, low = high >= 0 ? hex_value(p[2]) : -1;
+        int byte = low >= 0 ? high * 16 + low : 0;
+
+        is_valid &= byte || *p != '%';
+        *out++ = byte ? (char)byte : *p;
+        p += byte ? 3 : 1;
     }
     *out = 0;
-    return p == end;
+    return is_valid && p == end;
+}
+
+size_t url_unescape_text(char *text)
+{
+    size_t len = strlen(text);
+
+    (void)url_unescape(text, text + len, text, len + 1);
+    return strlen(text);
 }
 
 int url_number(const char *p, const char *end, int max)

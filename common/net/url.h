@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* url.h - parsing shared by the AMQP and Redis URLs. Inputs are ranges [p, end) and need no NUL. */
+/* url.h - parses parts of URLs. A range [p, end) needs no NUL. */
 #ifndef MILLRACE_URL_H
 #define MILLRACE_URL_H
 
@@ -11,6 +11,9 @@
 
 /* Decodes %-escapes into a C string. Returns false if an escape is malformed or %00, or if out is too small. */
 bool url_unescape(const char *p, const char *end, char *out, size_t size);
+
+/* Decodes in place, and returns the new length. Keeps a malformed escape, and %00, which would cut the text short. */
+size_t url_unescape_text(char *text);
 
 /* Parses the whole range as a decimal number up to max. Returns -1 on failure. */
 int url_number(const char *p, const char *end, int max);

@@ -12,6 +12,7 @@
 #include "cli/map/core/names.h"
 #include "cli/query.h"
 #include "common/job/job_options.h"
+#include "common/net/url.h"
 #include "common/sys/quote.h"
 #include "common/text.h"
 
@@ -183,14 +184,9 @@ char *target_without(const char *target, const char *name)
 /* Reverses query_escape for len bytes. Owned. */
 static char *unescape(const char *escaped, size_t len)
 {
-    char *word = xcalloc(len + 1, 1), *to = word;
+    char *word = xmalloc(len + 1);
 
-    for (size_t i = 0; i < len; i++) {
-        bool is_code = escaped[i] == '%' && i + 2 < len;
-
-        *to++ = is_code ? (char)strtol((char[]){escaped[i + 1], escaped[i + 2], 0}, NULL, 16) : escaped[i];
-        i += is_code ? 2 : 0;
-    }
+    (void)url_unescape(escaped, escaped + len, word, len + 1);
     return word;
 }
 
