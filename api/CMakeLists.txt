@@ -14,7 +14,7 @@ target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 # The tests' variants of the gateway link these too.
 add_library(gateway_libraries INTERFACE)
 target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob s3 kind_specs
-    evictor ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv
+    base64 evictor ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv
     PkgConfig::zlib)
 
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
@@ -28,4 +28,4 @@ install_manual(millrace-api 8 --man)
 add_library(gateway_core STATIC auth/keyfile.c http/form.c http/origin.c http/proxies.c jobs/forecast.c objects/rules.c
     queue/linger.c repair/findings.c repair/shortage.c results/output_text.c schedules/cron.c schedules/zone.c
     jobs/host_counts.c submit/batch_parser.c blobs/patch_step.c)
-target_link_libraries(gateway_core PUBLIC glib_loaded ground PkgConfig::zlib)
+target_link_libraries(gateway_core PUBLIC glib_loaded base64 ground PkgConfig::zlib)

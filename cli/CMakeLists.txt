@@ -5,7 +5,7 @@ set(core target pages plan nameset names choice walk prefix outputs journal stat
     causes halt joblog html timeline)
 list(TRANSFORM core REPLACE "(.+)" "map/core/\\1.c")
 add_library(map_core STATIC markers.c progress.c query.c replace.c ${core})
-target_link_libraries(map_core PUBLIC scratch ground sha256 PkgConfig::jansson)
+target_link_libraries(map_core PUBLIC scratch ground base64 sha256 PkgConfig::jansson)
 # Likewise the parts of `millrace place` that need no kubectl.
 add_library(place_core STATIC place/quantity.c place/cluster.c place/batch.c place/fit.c place/pack.c place/render.c
     place/explain.c table.c)

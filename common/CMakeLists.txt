@@ -1,6 +1,6 @@
 # `ground` is the library that every program links. Only store links hiredis, and only broker links librabbitmq.
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c *.cc job/*.c net/*.c sys/*.c)
-list(REMOVE_ITEM sources sha256.c ticker.c net/tls.c net/curl.c net/exchange.c net/evictor.c)
+list(REMOVE_ITEM sources base64.c sha256.c ticker.c net/tls.c net/curl.c net/exchange.c net/evictor.c)
 add_library(ground STATIC ${sources})
 target_link_libraries(ground PUBLIC PkgConfig::jansson PRIVATE PkgConfig::libxxhash PkgConfig::zlib ${CMAKE_DL_LIBS})
 
@@ -10,7 +10,9 @@ target_link_libraries(ticker PUBLIC PkgConfig::libuv)
 add_library(evictor STATIC net/evictor.c)
 target_link_libraries(evictor PUBLIC ticker ground)
 
-# SHA-256 is separate because it needs libcrypto.
+# Base64 and SHA-256 are separate because they need libcrypto.
+add_library(base64 STATIC base64.c)
+target_link_libraries(base64 PRIVATE ground PkgConfig::libcrypto)
 add_library(sha256 STATIC sha256.c)
 target_link_libraries(sha256 PRIVATE ground PkgConfig::libcrypto)
 

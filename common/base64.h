@@ -10,7 +10,7 @@
 /* Appends the encoding of bytes. */
 void base64_put(struct buf *out, const void *bytes, size_t len);
 
-/* Appends the decoded bytes of a C string. Returns false if it is not base64; out may then have grown. */
+/* Appends the decoded bytes of a C string. Returns false if it is not base64. */
 bool base64_read(const char *text, struct buf *out);
 
 #endif

@@ -105,7 +105,7 @@ RULES = [
     (r"common/voucher/.*", rf"{GROUND}|{VOUCHER}", r"openssl/.*|jansson\.h"),
     (r"common/net/curl\.[ch]", GROUND, r"curl/.*"),
     (r"common/checksum\.c", GROUND, r"xxhash\.h|xxh_x86dispatch\.h"),
-    (r"common/(sha256|net/tls)\.c", GROUND, r"openssl/.*"),
+    (r"common/(base64|sha256|net/tls)\.c", GROUND, r"openssl/.*"),
     (r"common/(ticker|net/evictor)\.[ch]", GROUND, r"uv\.h"),
     (r"common/(job/msg|job/input_objects|member|verbatim)\.[ch]", GROUND, r"jansson\.h"),
     (r"common/sys/compat_seccomp\.h", GROUND, r"seccomp\.h"),

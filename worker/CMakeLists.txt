@@ -9,7 +9,7 @@ file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c inb
 list(REMOVE_ITEM sources ${core})
 add_executable(millrace-worker ${sources})
 target_link_libraries(millrace-worker PRIVATE worker_core reclaim unbundle broker store blob s3 curl_loaded kind_specs ground
-    kind_cache voucher PkgConfig::libuv m)
+    base64 kind_cache voucher PkgConfig::libuv m)
 install(TARGETS millrace-worker RUNTIME)
 install_manual(millrace-worker 8 --man)
 

@@ -33,7 +33,7 @@ sources_of(millrace-worker sources)
 sources_of(worker_core more)
 add_executable(sample-worker ${sources} ${more} ${sample_kinds})
 target_link_libraries(sample-worker PRIVATE reclaim unbundle broker store blob s3 curl_loaded evictor kind_specs ground
-    kind_cache voucher PkgConfig::libuv m)
+    base64 kind_cache voucher PkgConfig::libuv m)
 sources_of(executor sources)
 add_executable(millrace-exec-sample worker/sample/main.c ${sources} ${sample_kinds})
 target_link_libraries(millrace-exec-sample PRIVATE kind_raw kind_specs ground PkgConfig::libseccomp)

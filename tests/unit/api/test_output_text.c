@@ -68,7 +68,8 @@ static void ringbuf__read_skips_bytes_that_are_being_overwritten(void **state)
 
 static void base64__round_trips_and_rejects_malformed_text(void **state)
 {
-    static const char *const wrong[] = {"A", "QQ=", "Q===", "QQ==QQ==", "Q\nQ=", "QQ=A"};
+    static const char *const wrong[] = {"A",    "QQ=",  "Q===",     "QQ==QQ==", "Q\nQ=",    "QQ=A",
+                                        "=QQQ", "====", "    QQQQ", "QQQQ\n",   "QQQQ    ", "QQ-_"};
     char                     bytes[256];
 
     (void)state;
@@ -94,6 +95,25 @@ static void base64__round_trips_and_rejects_malformed_text(void **state)
             fail_msg("%s", wrong[i]);
         buf_free(&back);
     }
+}
+
+static void base64__round_trips_megabytes(void **state)
+{
+    enum { LEN = 3'000'001 };
+    char      *bytes = xmalloc(LEN), *string;
+    struct buf text = {}, back = {};
+
+    (void)state;
+    for (size_t i = 0; i < LEN; i++)
+        bytes[i] = (char)(i % 251);
+    base64_put(&text, bytes, LEN);
+    string = buf_detach(&text);
+    assert_true(base64_read(string, &back));
+    assert_int_equal(back.len, LEN);
+    assert_memory_equal(back.data, bytes, LEN);
+    free(bytes);
+    free(string);
+    buf_free(&back);
 }
 
 static void text__finds_a_truncated_character(void **state)
@@ -154,6 +174,7 @@ int main(void)
         cmocka_unit_test(ringbuf__read_returns_the_newest_bytes_and_their_position),
         cmocka_unit_test(ringbuf__read_skips_bytes_that_are_being_overwritten),
         cmocka_unit_test(base64__round_trips_and_rejects_malformed_text),
+        cmocka_unit_test(base64__round_trips_megabytes),
         cmocka_unit_test(text__finds_a_truncated_character),
         cmocka_unit_test(output__notes_mark_new_attempts_and_missing_bytes),
         cmocka_unit_test(output__malformed_input_is_rejected),
