@@ -19,6 +19,12 @@ void hex_put(struct buf *out, const void *bytes, size_t len)
     out->len += 2 * len;
 }
 
+void hex_read(void *out, const char *hex, size_t len)
+{
+    for (unsigned char *byte = out; len; len--, hex += 2)
+        *byte++ = (unsigned char)(hex_value(hex[0]) * 16 + hex_value(hex[1]));
+}
+
 int hex_value(char c)
 {
     return c >= '0' && c <= '9'   ? c - '0'

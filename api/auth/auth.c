@@ -325,30 +325,16 @@ bool session_seal(const char *authorization, int64_t until_ms, struct buf *out)
     return true;
 }
 
-/* The bytes that hex stands for; 0: it is too long, or no hex. */
-static size_t read_hex(const char *hex, unsigned char out[static SESSION_BYTES])
-{
-    size_t len = strspn(hex, "0123456789abcdef");
-
-    if (hex[len] || len % 2 || len > 2 * SESSION_BYTES)
-        return 0;
-    for (size_t i = 0; i < len; i += 2) {
-        const char pair[3] = {hex[i], hex[i + 1], 0};
-
-        out[i / 2] = (unsigned char)strtoul(pair, NULL, 16);
-    }
-    return len / 2;
-}
-
 const struct key *session_find(const struct auth *a, const char *session, int64_t now_ms)
 {
     unsigned char     sealed[SESSION_BYTES], plain[SESSION_BYTES];
-    size_t            len = session ? read_hex(session, sealed) : 0, body = len - HEAD_BYTES - TAG_BYTES;
+    size_t            len = session ? strspn(session, "0123456789abcdef") / 2 : 0, body = len - HEAD_BYTES - TAG_BYTES;
     int64_t           until_ms = 0;
     const struct key *found = NULL;
 
-    if (len < FRAME_BYTES)
+    if (len < FRAME_BYTES || len > SESSION_BYTES || session[2 * len])
         return NULL;
+    hex_read(sealed, session, len);
     for (int i = 0; i < a->count && !found; i++) {
         const struct key *key = &a->keys[i];
 

@@ -21,12 +21,6 @@
 
 /* ---- entries ---- */
 
-static void read_hex(const char *hex, unsigned char *out, size_t len)
-{
-    for (size_t i = 0; i < len; i++)
-        out[i] = (unsigned char)(hex_value(hex[2 * i]) * 16 + hex_value(hex[2 * i + 1]));
-}
-
 static void hash_text(const char *text, unsigned char *out, size_t len)
 {
     struct sha256 *sum = sha256_new();
@@ -35,7 +29,7 @@ static void hash_text(const char *text, unsigned char *out, size_t len)
     sha256_add(sum, text, strlen(text));
     sha256_hex(sum, hex);
     sha256_free(sum);
-    read_hex(hex, out, len);
+    hex_read(out, hex, len);
 }
 
 struct ledger_entry ledger_entry(const char *path, const char *digest, const char *source, uint64_t writer)
@@ -43,7 +37,7 @@ struct ledger_entry ledger_entry(const char *path, const char *digest, const cha
     struct ledger_entry entry = {0};
 
     hash_text(path, entry.key, sizeof entry.key);
-    read_hex(digest, entry.digest, *digest ? sizeof entry.digest : 0);
+    hex_read(entry.digest, digest, *digest ? sizeof entry.digest : 0);
     hash_text(source, entry.source, sizeof entry.source);
     writer = htobe64(writer);
     memcpy(entry.writer, &writer, sizeof writer);
@@ -55,9 +49,9 @@ struct ledger_job ledger_job(const char *id, const char *command)
     struct ledger_job job = {0};
 
     if (strlen(id) == JOB_ID_BYTES - 1 && id[14] == '7') { /* a UUID of version 7 starts with its time */
-        read_hex(id, job.created, 4);
-        read_hex(id + 9, job.created + 4, 2);
-        read_hex(id + 14, job.created + 6, 2);
+        hex_read(job.created, id, 4);
+        hex_read(job.created + 4, id + 9, 2);
+        hex_read(job.created + 6, id + 14, 2);
     }
     if (command)
         hash_text(command, job.command, sizeof job.command);
