@@ -2,10 +2,11 @@
 """Reads a requirements.txt. Only names, extras, version specifiers, markers and hashes pass: uv would fetch any URL,
 and run the build script of any folder."""
 
-import codecs
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+
+from packer.encoding import as_utf8
 
 from .errors import BuildError
 
@@ -61,9 +62,8 @@ def marker_of(requirement: str) -> str:
 
 
 def decode(data: bytes) -> str:
-    """PowerShell's `pip freeze >` writes UTF-16. Bytes that are not UTF-8 can only be in comments."""
-    is_utf16 = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace").replace("\r\n", "\n")
+    """Bytes that are not UTF-8 can only be in comments."""
+    return as_utf8(data).decode(errors="replace").replace("\r\n", "\n")
 
 
 def quote(text: str) -> str:

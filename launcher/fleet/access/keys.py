@@ -5,11 +5,11 @@ The scaler, the workers, the owner and invited colleagues need keys, and the use
 gateway reads a copy with more lines. They come last, so the line numbers in its messages are those of the user's file.
 """
 
-import codecs
 import contextlib
 import hashlib
 import os
 import re
+import runpy
 import secrets
 import time
 from collections.abc import Callable
@@ -103,10 +103,6 @@ def _is_pinned(path: str) -> bool:
 
 
 def decode(saved: bytes) -> str:
-    """Detects the encoding by the rules of common/textfile.c."""
-    encoding = "utf-8"
-    if saved.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        encoding = "utf-16"
-    elif len(saved) >= 2 and saved[:2].count(0) == 1:
-        encoding = "utf-16-le" if saved[0] else "utf-16-be"
-    return saved.decode(encoding, errors="replace")
+    """As the gateway reads a text file."""
+    encoding = runpy.run_path(os.path.join(layout.PYTHON_CLIENT, "millrace", "packer", "encoding.py"))
+    return bytes(encoding["as_utf8"](saved)).decode(errors="replace")

@@ -23,7 +23,7 @@ def read(setting: str, env: Mapping[str, str]) -> Entries:
         return {}
     try:
         with open(path, "rb") as file:
-            entries = json.loads(keys.decode(file.read()).removeprefix("\ufeff"))
+            entries = json.loads(keys.decode(file.read()))
     except (OSError, ValueError) as error:
         raise Refused(f"{setting}: {error}") from None
     if not isinstance(entries, dict) or not all(isinstance(entry, dict) for entry in entries.values()):
