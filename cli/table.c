@@ -3,11 +3,13 @@
 #include "cli/table.h"
 
 #include <assert.h>
+#include <locale.h>
 #include <stdbool.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <wchar.h>
 
 #include "common/text.h"
 
@@ -31,15 +33,34 @@ void table_add(struct table *t, const char *fmt, ...)
     t->cells[t->count++] = xstrdup(text);
 }
 
-/* Characters, not bytes. */
-static size_t width_of(const char *text)
+/* Of one character of len bytes. The output is UTF-8 whatever the user's locale; without C.UTF-8 the width is 1. */
+static size_t width_beyond_ascii(const char *character, size_t len)
+{
+    static locale_t utf8; /* lives until the exit */
+    locale_t        before;
+    wchar_t         code;
+    int             width;
+
+    if (!utf8)
+        utf8 = newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+    before = uselocale(utf8);
+    width = mbrtowc(&code, character, len, &(mbstate_t){}) == len ? wcwidth(code) : -1;
+    uselocale(before);
+    return width < 0 ? 1 : (size_t)width;
+}
+
+size_t table_width(const char *text, size_t len)
 {
     size_t width = 0;
 
-    for (; *text; text++)
-        width += ((unsigned char)*text & 0xc0) != 0x80;
+    for (size_t at = 0, count; at < len; at += count ? count : 1) {
+        count = text_character(text + at, len - at);
+        width += count > 1 ? width_beyond_ascii(text + at, count) : 1;
+    }
     return width;
 }
+
+static size_t width_of(const char *cell) { return table_width(cell, strlen(cell)); }
 
 static void pad(struct buf *out, size_t blanks)
 {

@@ -22,4 +22,7 @@ void table_add(struct table *t, const char *fmt, ...) PRINTF_LIKE(2, 3);
 /* The whole rows as lines, appended to out; t is empty then. */
 void table_end(struct table *t, struct buf *out);
 
+/* The columns of a terminal that len bytes of UTF-8 fill: two for a wide character, none for a combining one. */
+size_t table_width(const char *text, size_t len);
+
 #endif

@@ -8,12 +8,14 @@
  */
 #include <string.h>
 #include <sys/ioctl.h>
+#include <sys/param.h>
 #include <termios.h>
 #include <unistd.h>
 
 #include "cli/interrupt.h"
 #include "cli/client/stream.h"
 #include "cli/client/views.h"
+#include "cli/table.h"
 #include "common/clock.h"
 #include "common/text.h"
 
@@ -113,23 +115,23 @@ static void view_head(const struct top *top, struct buf *out)
     buf_text(out, "\n");
 }
 
-/* Adds text to the frame: as many lines, and of each as many characters, as the screen has. */
+/* Adds text to the frame: as many lines, and of each as many columns, as the screen has. */
 static void add_frame(struct buf *frame, const struct buf *text, const struct winsize *size)
 {
-    int row = 1, column = 0;
+    int    row = 1;
+    size_t column = 0;
 
     buf_text(frame, "\033[H");
-    for (size_t i = 0; i < text->len && row <= size->ws_row; i++) {
-        unsigned char c = (unsigned char)text->data[i];
-
-        if (c == '\n') {
+    for (size_t i = 0, len; i < text->len && row <= size->ws_row; i += len) {
+        len = MAX(1, text_character(text->data + i, text->len - i));
+        if (text->data[i] == '\n') {
             buf_text(frame, row++ < size->ws_row ? "\033[K\r\n" : "\033[K");
             column = 0;
             continue;
         }
-        column += (c & 0xc0) != 0x80;
+        column += table_width(text->data + i, len);
         if (column <= size->ws_col)
-            buf_append(frame, &text->data[i], 1);
+            buf_append(frame, text->data + i, len);
     }
     buf_text(frame, "\033[J");
 }

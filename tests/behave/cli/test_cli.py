@@ -248,6 +248,24 @@ def test_stats_and_workers_show_the_fleet(client, fleet):
     assert [worker["pid"] for worker in client.json("workers")] == [fleet.workers[0].pid]
 
 
+def test_wide_and_combining_characters_keep_the_columns_of_a_table(client, fleet):
+    widths = {"plain": 5, "漢字": 4, "e\u0301te\u0301": 3}  # each in columns of a terminal
+    group = fleet.call("POST", "/groups").json()["id"]
+    client.run("wait", *(client.out("submit", "spin", "seconds=0", f"label={label}", f"group={group}")
+                         for label in widths))
+    head, *rows = Client(fleet.gateways[0].url, LC_ALL="C").out("ls", "--group", group).splitlines()
+    assert {row[head.index("COMMAND"):] for row in rows} == {
+        f"seconds=0 ({label}){' ' * (max(widths.values()) - width)}  -" for label, width in widths.items()}
+
+
+def test_top_cuts_a_line_of_wide_characters_at_the_edge(client):
+    url = f"http://127.0.0.1:{free_port()}/"
+    terminal = Terminal(client, "top", "--url", url + "漢" * 60, "--patience", "0", "--every", "0.1")
+    terminal.expect(f"\033[H{url}{'漢' * ((80 - len(url)) // 2)}\033[K")
+    os.write(terminal.master, b"q")
+    assert terminal.ended() == 0
+
+
 def test_top_is_a_listing_where_there_is_no_terminal(client):
     shown = client.out("top")
     assert "accepted" in shown and "WORKER" in shown and "\033" not in shown
