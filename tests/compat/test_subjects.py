@@ -83,7 +83,8 @@ def test_the_text_does_not_matter_beside_a_subject(gateway):  # noqa: F811
     assert "does not know the key" in Client(url, MILLRACE_API_KEY="one").run("status", MISSING, status=REFUSED).stderr
 
 
-@pytest.mark.parametrize("version, is_older", [("0.5.0", True), (millrace.__version__, False), ("0.100.0", False)])
+@pytest.mark.parametrize("version, is_older", [("0.0.9", True), (millrace.__version__, False), ("0.100.0", False),
+                                               (None, False)])
 def test_a_refusal_names_the_version_of_an_older_fleet(gateway, version, is_older):  # noqa: F811
     url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", version
     gateway.answers = [says(400, {"code": "bad-parameter", "detail": "no such parameter"})] * 2
@@ -94,11 +95,20 @@ def test_a_refusal_names_the_version_of_an_older_fleet(gateway, version, is_olde
 
 
 def test_so_does_the_refusal_of_a_line_in_a_batch(gateway, tmp_path):  # noqa: F811
-    url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", "0.5.0"
+    url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", "0.0.9"
     line = {"number": 1, "error": {"status": 400, "code": "bad-parameter", "detail": "no such parameter"}}
     gateway.answers = [lambda call: (call.body(), call.send(200, json.dumps(line) + "\n", "application/x-ndjson"))] * 2
     with millrace.Client(url) as client:
         (refused,) = client.submit_lines([{"kind": "spin"}], None)
     (tmp_path / "jobs").write_text('{"kind": "spin"}\n')
     for said in refused.__notes__[0], Client(url).run("submit", "--jobs", tmp_path / "jobs", status=REFUSED).stderr:
-        assert "fleet has Millrace 0.5.0" in said
+        assert "fleet has Millrace 0.0.9" in said
+
+
+@pytest.mark.parametrize("version", ["0.0.9", None])
+def test_so_does_an_executor_if_the_environments_lack_a_field(gateway, version):  # noqa: F811
+    url, gateway.version = f"http://127.0.0.1:{gateway.server_address[1]}", version
+    gateway.answers = [says(200, {"environments": [{"name": "python3", "versions": {}}]})]
+    with pytest.raises(millrace.MillraceError, match="gives no program_max: .* upgrade the fleet") as raised:
+        millrace.Executor(url, key="one").submit(abs, 1).result()
+    assert ("fleet has Millrace 0.0.9" in str(getattr(raised.value, "__notes__", ""))) == bool(version)

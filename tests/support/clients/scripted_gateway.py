@@ -30,7 +30,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.server.readyz(self)
             return
         if self.path == "/healthz":  # a client asks after a refusal
-            self.send(200, json.dumps({"version": self.server.version}))
+            self.send(200, json.dumps({"version": self.server.version} if self.server.version else {}))
             return
         if self.server.record and self.path == "/environments":  # the command asks before it submits a program
             self.send(200, json.dumps(FLEET_LIMITS))

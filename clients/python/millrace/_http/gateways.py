@@ -17,7 +17,7 @@ from email.message import Message
 from email.utils import mktime_tz, parsedate_tz
 from typing import Any, NamedTuple
 
-from ..errors import TEXTS_LIMIT, GatewayAway, Refused, refusal
+from ..errors import TEXTS_LIMIT, GatewayAway, MillraceError, Refused, refusal
 from .connections import Connections, Lost, NotSent, OtherUser, ProxyRefused, Request, read
 from .download import Receiver
 from .patience import Patience, Retries, raise_if_abandoned
@@ -126,9 +126,9 @@ class Gateways:
             logging.getLogger("millrace").warning("millrace waits: %s", refused.detail)
         time.sleep(retry_after or 1)
 
-    def explain(self, refused: Refused) -> None:
-        """For the refusal of a line in a batch."""
-        self._probes[self._current].explain(refused)
+    def explain(self, error: MillraceError) -> None:
+        """For an error in a successful response, such as the refusal of a line in a batch."""
+        self._probes[self._current].explain(error)
 
     def keyed_digest(self, data: bytes) -> str:
         """Returns an HMAC with the bearer key, from which others cannot guess the secrets in data."""

@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 
 from .._version import __version__
-from ..errors import Refused, add_note
+from ..errors import MillraceError, Refused, add_note
 from .connections import Connections, Lost, Request, read
 from .silence import TICK_SECONDS
 
@@ -42,17 +42,17 @@ class Probe:
             self._next = time.monotonic() + SILENT_SECONDS - TICK_SECONDS / 2
         return self._finding
 
-    def explain(self, refused: Refused) -> None:
-        """Adds a note if the gateway is older than this package."""
-        if refused.code not in UNKNOWN or refused.subject:
+    def explain(self, error: MillraceError) -> None:
+        """Adds a note if the gateway is older than this package, and that may be the cause."""
+        if isinstance(error, Refused) and (error.code not in UNKNOWN or error.subject):
             return
         if time.monotonic() >= self._version_until:
             self._version_until = time.monotonic() + VERSION_SECONDS
             with suppress(Lost, ValueError, LookupError, TypeError):
                 self._version = str(json.loads(self._get("/healthz"))["version"])
         if _numbers(self._version) < _numbers(__version__):
-            add_note(refused, f"The fleet has Millrace {self._version}, and this client {__version__}. If the request "
-                              "needs a newer feature, upgrade the fleet.")
+            add_note(error, f"The fleet has Millrace {self._version}, and this client {__version__}. If the request "
+                            "needs a newer feature, upgrade the fleet.")
 
     def _ask(self) -> str | None:
         """Other errors are ignored: a stopping gateway still answers its requests, and a proxy may hide /readyz."""

@@ -224,6 +224,10 @@ class Environment:
 def _fetch(client: Client, needs: Mapping[str, Any]) -> dict[str, Any]:
     """Returns GET /environments. Where workers differ, an entry describes those that have this Python version."""
     document: dict[str, Any] = client.call("GET", "/environments").json()
+    if missing := [name for name in ("environments", "program_max", "data_max") if name not in document]:
+        error = MillraceError(f"GET /environments gives no {missing[0]}: check the URL, or upgrade the fleet")
+        client._gateways.explain(error)
+        raise error
     if needs and "pool" in document:
         document = _for_pool(client, document, needs)
     for one in document["environments"]:
