@@ -12,6 +12,7 @@ import requests
 
 from harness import BUILD, REPOSITORY, eventually, free_port, patience
 
+from fleet.access.token_file import ports_of
 from fleet.folder import reserve
 from fleet.process import port_is_free
 
@@ -19,10 +20,10 @@ FLEET = os.path.join(REPOSITORY, "launcher", "fleet")
 
 
 def free_ports():
-    """The first of three free ports in a row, which `--share` needs."""
+    """A free port for the gateway, with the servers' ports that `--share` derives from it."""
     while True:
         port = free_port()
-        if all(port_is_free(other) and reserve(other) for other in (port + 1, port + 2)):
+        if all(port_is_free(other) and reserve(other) for other in ports_of(port).values() if other != port):
             return port
 
 
