@@ -46,7 +46,7 @@ enum err request_copy_header(const struct request *r, const char *name, char *ou
 typedef enum err query_param_fn(void *ctx, const char *name, const char *value, struct fault *why);
 
 /* For set=-: calls fn with "set" and each NAME=VALUE of the header Millrace-Set, until it fails. Proxies log URLs, and
- * the header alone would not do: an older gateway would ignore it, and run the job without the variables. */
+ * the header alone would not do: if a proxy removed it, the job would run without the variables. */
 enum err request_each_variable(const struct request *r, query_param_fn *fn, void *ctx, struct fault *why) MUST_CHECK;
 
 #endif

@@ -603,7 +603,6 @@ static void on_discarded(void *ctx, const struct store_reply *reply)
         answer_job_error(r, reply->answer);
 }
 
-/* Version 0.2.0 ignores the parameter and deletes: one call is right for all gateways of a fleet that is upgraded. */
 static void delete_end(struct request *r)
 {
     const char  *id = request_job_id(r);

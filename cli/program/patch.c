@@ -107,8 +107,8 @@ static void add_pieces(struct patching *p)
 
 /* ---- uploading ---- */
 
-/* The gateway may be older than patches, lack the base or fail to read it, or be short of space. Then the upload of
- * the whole tar either succeeds or gives the reason. */
+/* The gateway may lack the base or fail to read it, or be short of space. Then the upload of the whole tar
+ * either succeeds or gives the reason. */
 static enum outcome put_patch(struct cli *cli, const struct buf *patch, const char *base, const char *id,
                               bool *is_stored)
 {

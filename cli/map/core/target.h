@@ -6,8 +6,7 @@
  * from it, so that it may be another when a run is gone on with.
  *
  * A target is stored and shown, so it has only the names of the variables of --set,
- * as variable=NAME. A gateway refuses that parameter: an older client cannot
- * continue such a run without the values.
+ * as variable=NAME. A gateway refuses that parameter, so no job runs without the values.
  */
 #ifndef MILLRACE_CLI_MAP_TARGET_H
 #define MILLRACE_CLI_MAP_TARGET_H

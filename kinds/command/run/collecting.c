@@ -126,8 +126,8 @@ enum err collecting_finish(struct run *r, int out)
 
 #define SAVED ".millrace-" /* in a checkpoint, before the name of the folder */
 
-/* Names one change that this checkpoint or an earlier one lacks. It is in the working directory, because a worker of
- * 0.4.0 would take it for state or a result anywhere else. */
+/* Names one change that this checkpoint or an earlier one lacks. Stored checkpoints have it in the working
+ * directory. */
 #define UNSAVED_FILE SANDBOX_WORK "/.millrace-unsaved"
 
 /* Removals and hidden files are only named. A script may rely on getting its sent files at each start, as in

@@ -112,7 +112,7 @@ class Probe(threading.Thread):
                 return f"the fleet's certificate lacks this name; restart the fleet with --share={self.host}"
             if error.verify_code in FORM_ERRORS:
                 return (f"this Python refuses the fleet's certificate ({error.verify_message}); restart the fleet "
-                        f"with Millrace 0.5.0 or later, and {COPY_AGAIN}")
+                        f"with this version of Millrace, and {COPY_AGAIN}")
             return OLD_TOKEN
         by_address = f"name the fleet's address: join https://ADDRESS:{self._token.port}"
         if isinstance(error, socket.gaierror):

@@ -321,7 +321,7 @@ def test_with_collect_only_the_order_of_times_changes_the_program(pack):
     assert first == packed(1.6e9 + 0.1, 1.6e9 + 0.2, 1.6e9 + 0.2) == packed(1e9, 4e9, 4e9) != packed(5, 0, 0)
     with tarfile.open(fileobj=io.BytesIO(first)) as tar:
         assert [tar.getmember(name).mtime - program.ORDER_AFTER_DATA for name in "abc"] == [1, 0, 0]
-        assert max(member.mtime for member in tar) < 347155200  # from 1981 on, a worker of 0.4.0 would apply it
+        assert max(member.mtime for member in tar) < 347155200  # from 1981 on, a worker would take it for a real time
 
 
 # ---- large data ------------------------------------------------------------------------------

@@ -37,7 +37,7 @@ def test_up_runs_as_many_workers_of_the_declared_size_as_fit(text, flags, expect
     assert declared(None, **flags) == expected  # from the setting, which the first call has exported
 
 
-def test_without_pools_nothing_is_set_that_older_programs_refuse():
+def test_without_pools_the_setting_stays_unset():
     declared(None)
     assert pools.SETTING not in os.environ
 

@@ -42,7 +42,7 @@ def upload(client: Client, tar: bytes, digest: str) -> None:
 
 
 def _put_patch(client: Client, patch: bytes, base: str) -> str | None:
-    """Returns the id of the result; None if the gateway is older than patches, or has deleted the base."""
+    """Returns the id of the result; None if the gateway refuses the patch, as when it has deleted the base."""
     try:
         return str(client.call("PUT", "/programs", patch, base=base).json()["id"])
     except Refused:

@@ -16,7 +16,7 @@ from a local one. Two pickles follow. One has for each call
 The other has "origin" and "states", as far as a reader needs them. The result repeats all this because the fleet keeps
 the input only of a job that has not completed. Collected files come last.
 
-Other releases read both formats. 0.3.0 wrote no origin, no states, and no values in the arguments.
+Later releases read both formats. 0.3.0 wrote no origin, no states, and no values in the arguments.
 """
 from __future__ import annotations
 

@@ -8,7 +8,7 @@
  *                            .damaged-INODE        a discarded entry, until no job uses it
  *
  * Files are not synced, so a crash of the host may truncate them. BOOT, from the kernel's boot id, keeps those from
- * being used. Workers up to 0.4.0 have other names: the versions evict each other's entries, but share none.
+ * being used.
  *
  * An entry in use holds a shared flock. Its folder's mtime is the time of its last use. The least recently used entries
  * are evicted when their cache is beyond its limit or the disk is full. */
