@@ -19,13 +19,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/clock.h"
 #include "common/log.h"
 
 #define CONNECT_MS 5000   /* also for the login */
 #define TOPOLOGY_MS 30000 /* the first declare of many quorum queues takes its time */
 #define STABLE_MS 10000   /* a connection that lived so long begins its backoff anew */
-#define BACKOFF_BASE_MS 50
 #define BACKOFF_CAP_MS 3000
 #define GOODBYE_MS 400   /* for the broker's answer to connection.close */
 #define SILENCE_MS 15000 /* TCP_USER_TIMEOUT: written, but not taken by the peer */
@@ -90,22 +90,17 @@ static bool go_to_next(struct conn *c)
     return true;
 }
 
-static int64_t backoff_ms(struct conn *c)
+static int64_t next_wait_ms(struct conn *c)
 {
-    int64_t wait = BACKOFF_CAP_MS;
-
     if (c->is_up && c->b->now_ms - c->up_ms > STABLE_MS)
         c->failures = 0;
-    if (c->failures < 6)
-        wait = BACKOFF_BASE_MS << c->failures;
-    c->failures++;
-    return (int64_t)((double)wait * (0.5 + loop_dice(c->b) / 2));
+    return backoff_ms(c->failures++, BACKOFF_CAP_MS);
 }
 
 void conn_fail(struct conn *c, const char *fmt, ...)
 {
     bool    is_ending = c->state == CONN_CLOSING, has_next = !is_ending && go_to_next(c);
-    int64_t wait = has_next ? 0 : backoff_ms(c);
+    int64_t wait = has_next ? 0 : next_wait_ms(c);
     char    reason[512];
     va_list args;
 

@@ -15,29 +15,19 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "common/backoff.h"
 #include "common/log.h"
 #include "common/store/internal.h"
 
 #define SILENCE_MS 3000
 #define LATE_MS 500 /* a timer that comes so late tells of this process, not of the server */
 #define TRIM_MS 1000
-#define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 2000
 #define HOLDING_FAILURES_MAX 3 /* while clients are held, the backoff stays at 200 to 400 ms */
 
 static void connect_start(struct store *s);
 
-uint64_t store_backoff_ms(int failures)
-{
-    uint64_t most = failures < 6 ? (uint64_t)BACKOFF_MIN_MS << failures : BACKOFF_MAX_MS;
-    char     dice[COPY_BYTES];
-
-    if (most > BACKOFF_MAX_MS)
-        most = BACKOFF_MAX_MS;
-    job_copy_new(dice);
-    dice[4] = 0;
-    return most / 2 + (most / 2) * (uint64_t)strtol(dice, NULL, 16) / 0xffff;
-}
+uint64_t store_backoff_ms(int failures) { return (uint64_t)backoff_ms(failures, BACKOFF_MAX_MS); }
 
 static void answer_down(struct call_list *list)
 {
