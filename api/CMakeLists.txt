@@ -13,7 +13,7 @@ target_include_directories(glib_loaded INTERFACE ${glib-2.0_INCLUDE_DIRS})
 
 # The tests' variants of the gateway link these too.
 add_library(gateway_libraries INTERFACE)
-target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim unbundle store broker blob s3 kind_specs
+target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclaim store broker blob s3 kind_specs
     base64 evictor ticker ground PkgConfig::libmicrohttpd PkgConfig::gnutls PkgConfig::libcrypto PkgConfig::libuv
     PkgConfig::zlib)
 

@@ -3,7 +3,7 @@
  *
  *   load_workers URL FILE WORKERS SLOTS
  *
- * FILE is JSON: `beat`, `kinds`, `profile`, `bundles` and `offer` of a real worker, and packed `messages` of jobs, of
+ * FILE is JSON: `beat`, `kinds`, `profile` and `offer` of a real worker, and packed `messages` of jobs, of
  * which each slot claims one. Each line of stdin is a command, and is echoed when it is done: `steady` simulates a
  * second in which only each job's CPU time grows, `changing` one in which its peak memory grows too, and `beat` sends
  * only each worker's heartbeat.

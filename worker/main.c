@@ -261,7 +261,7 @@ static void stop(struct worker *w)
 int main(int argc, char **argv)
 {
     static const char *const extra[] = {
-        "--once",    "run one job, then exit",
+        "--once",    "run one job, or one bundle of small ones, then exit",
         "--health",  "ask the worker that runs with these settings (MILLRACE_PROBE_PORT) whether it lives",
         "--sandbox", "print which sandbox this host allows for sent programs, and why no stronger one",
         NULL};

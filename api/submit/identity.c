@@ -10,6 +10,7 @@
 #include "api/auth/auth.h"
 #include "api/input/spill.h"
 #include "api/submit/objects.h"
+#include "common/str.h"
 
 bool identity_may_reuse(char *const options[JOB_OPTION_COUNT])
 {
@@ -45,12 +46,23 @@ static void put_request_options(const struct submit *s, struct buf *out)
         buf_append(out, "", 1);
 }
 
+/* Returns the params as they are hashed (owned). Stored digests have the mark of an output object (stored_marks.h). */
+static char *digested_params(const struct submit *s)
+{
+    const char *params = s->msg->params;
+
+    if (s->objects.unbound_params || !s->msg->options[JOB_OPTION_output_object])
+        return xstrdup(s->objects.unbound_params ? s->objects.unbound_params : params);
+    return xprintf("{\"job.output\":1%s%s", params[1] == '}' ? "" : ",", params + 1);
+}
+
 /* Hashes what a repeat must agree in. Spilled blobs get new names each time, so their checksums replace the names. */
 static void set_digest(struct submit *s)
 {
     struct msg *m = s->msg;
     char       *refs = xstrdup(s->objects.unbound_refs ? s->objects.unbound_refs : m->refs), *at;
-    const char *name, *params = s->objects.unbound_params ? s->objects.unbound_params : m->params;
+    char       *params = digested_params(s);
+    const char *name;
     struct buf  options = {0};
 
     if (identity_may_reuse(m->options))
@@ -73,6 +85,7 @@ static void set_digest(struct submit *s)
                                       {options.data, options.len},
                                       {m->body, m->body_len}},
                6, m->digest);
+    free(params);
     free(refs);
     buf_free(&options);
 }

@@ -3,7 +3,7 @@
  *
  *   accept all in the store -> publish each to millrace.KIND -> wait for all confirms
  *
- * Workers use it when a bundled job runs long, gateways when no worker consumes bundles any more. */
+ * Workers use it when a bundled job fails or runs long. */
 #ifndef MILLRACE_UNBUNDLE_H
 #define MILLRACE_UNBUNDLE_H
 

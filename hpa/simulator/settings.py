@@ -311,7 +311,7 @@ def with_changes(settings, changes):
 ABOVE_ZERO = {"scale.value", "scale.max", "scale.polling", "pod.cpu", "pod.memory", "pod.cores", "pod.slots",
               "pod.job_limit", "node.cores", "node.cpu", "node.memory", "node.zones", "node.pods_max",
               "autoscaler.scan", "broker.queue_interval", "broker.sample_interval", "world.hpa_sync",
-              "world.writes_per_second", "bundles.jobs", "bundles.look", "demand.horizon", "demand.error"}
+              "world.writes_per_second", "bundles.jobs", "demand.horizon", "demand.error"}
 WORDS = {"protocol": ("http", "amqp"), "select": ("Max", "Min", "Disabled"), "source": ("queue", "work", "both"),
          "length": ("history", "formula", "unknown")}
 ORDERS = (("scale.min", "scale.max"), ("node.min", "node.max"), ("world.boot_least", "world.boot_most"))

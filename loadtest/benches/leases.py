@@ -67,12 +67,10 @@ def _sample_worker(rig: Rig) -> dict[str, Any]:
     store.delete("work:offers")
     worker = start_real_worker(rig, 1)
     offer = wait_for(lambda: [one for one in store.zrange("work:offers", 0, -1) if "versions" in one], 60, "an offer")
-    readers = wait_for(lambda: store.keys("readers:*"), 60, "a heartbeat")
-    beat = store.get("worker:" + store.zrange("workers", -1, -1)[0])
+    beat = store.get("worker:" + wait_for(lambda: store.zrange("workers", -1, -1), 60, "a heartbeat")[0])
     rig.stop_worker(worker)
     profile = {name: json.loads(beat)[name] for name in PROFILE}
-    return {"beat": beat, "kinds": profile["kinds"], "profile": json.dumps(profile), "offer": offer[0],
-            "bundles": " ".join(key.removeprefix("readers:") for key in readers)}
+    return {"beat": beat, "kinds": profile["kinds"], "profile": json.dumps(profile), "offer": offer[0]}
 
 
 def write_sample(rig: Rig, jobs: int) -> None:

@@ -12,7 +12,7 @@
 
 void channels_open(struct worker *w, int get_count)
 {
-    int             bundles = w->is_once ? 0 : w->slot_count + SPARE_BUNDLES; /* per kind that has any */
+    int             bundles = w->is_once ? 1 : w->slot_count + SPARE_BUNDLES; /* per kind that has any */
     int             singles = w->is_once ? 0 : w->slot_count + SPARE_SINGLES;
     struct channel *c;
 

@@ -124,6 +124,8 @@ void bundle_run(struct slot *s, int kind, struct delivery *taken)
         step_begin(b);
     else
         bundle_round(b);
+    if (w->is_once)
+        slots_start_grace(w);
 }
 
 /* ---- all bundles ---- */

@@ -3,8 +3,8 @@
  *
  *   claim.lua --lease.reruns--> rerun_is_allowed --> rerun_count --lease.incident--> drain.lua --> field `reruns`
  *
- * The count is in the record, so all reasons and all workers share it. Workers up to release 0.5.0 neither read nor
- * raise it. A stopping worker and a checkpoint requeue a job without asking. */
+ * The count is in the record, so all reasons and all workers share it. A stopping worker and a checkpoint requeue a
+ * job without asking. */
 #ifndef MILLRACE_SLOT_RERUN_H
 #define MILLRACE_SLOT_RERUN_H
 

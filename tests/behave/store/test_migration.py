@@ -66,6 +66,16 @@ def test_schedules_hold_just_what_they_need_and_reach_the_backups(store):
     assert not store.r.exists("schedule:needs")
 
 
+def test_a_scan_starts_over_in_another_process_of_redis(store):
+    store.r.zadd("work:pulled", {f"expired-{number}": 2 for number in range(5000)})
+    fence(store)
+    while store.r.hget("run_id", "cursor") == b"0":
+        store.call("tasks", DAY, 0, "migrate")
+    store.r.hset("run_id", "id", "an earlier process")
+    store.boot()
+    assert store.r.hmget("run_id", "step", "cursor") == [b"5", b"0"]
+
+
 @pytest.mark.parametrize("others", [0, 5000])
 def test_groups_are_listed_and_expired_pulls_forgotten(store, others):
     store.r.mset({f"other:{number}": 1 for number in range(others)} | {"set:of another program": 1})

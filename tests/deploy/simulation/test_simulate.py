@@ -176,7 +176,6 @@ CHANGES = [  # file, what it says, what it is to say, what the simulator makes o
     ("worker/report/pod.c", "#define BETWEEN_MS 10000", "#define BETWEEN_MS 12000", "pod.cost_pause = 12.0"),
     ("worker/report/pod.c", "#define LOWER_AFTER_MS 10000", "#define LOWER_AFTER_MS 25000", "pod.cost_hold = 25.0"),
     ("api/queue/bundler.c", "#define WORK_US_MAX 5000", "#define WORK_US_MAX 7000", "bundles.work = 0.007"),
-    ("api/repair/requeue.c", "#define POLL_MS 1000", "#define POLL_MS 2000", "bundles.look = 2.0"),
     ("common/job/bundle.h", "JOBS_MAX 256", "JOBS_MAX 99", "bundles.jobs = 99"),
     ("common/store/lua/lib/lib.lua", "LEADER_MS = 5000", "LEADER_MS = 6000", "bundles.read_for = 6.0"),
     ("kinds/hash/spec.c", ".work_us = work_us,", "", "bundles.kinds = ('matrix',)"),

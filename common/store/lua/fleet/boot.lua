@@ -144,6 +144,7 @@ if is_same_process then -- the fence loses no write
 end
 if old then
     call('SET', 'settling', 1, 'PX', SETTLING_MS)
+    migration.repeat_step()
 end
 if old or known then
     add_gap(math.max(ms_of(old), last_history('+')), ms_of(epoch))

@@ -4,7 +4,7 @@
 -- (0 and '' at first). Listing does not extend a group's TTL. Returns ok{groups: up to `limit` that have not expired,
 -- and have this name if one is given; has_more; position, last_id: of the last group examined}.
 --
--- Names have no index, so the groups of older releases are found too.
+-- Names have no index.
 local NAMES_STEP = 1000
 local limit, score, last, name = tonumber(request.limit), request.position, request.last_id, request.name
 local step = name and NAMES_STEP or limit

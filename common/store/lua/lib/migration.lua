@@ -144,6 +144,13 @@ function t.begin()
     call('ZADD', 'works', 0, 'migrate')
 end
 
+-- A cursor of SCAN is valid only in the Redis process that gave it.
+function t.repeat_step()
+    if call('HEXISTS', 'run_id', 'step') == 1 then
+        call('HSET', 'run_id', 'cursor', 0)
+    end
+end
+
 -- Returns whether listed: still lacks jobs.
 function t.is_relisting()
     return call('HGET', 'run_id', 'step') == '1'

@@ -375,3 +375,10 @@ def test_answers_about_objects_fit_the_openapi_document(g):
     assert call("GET", "/objects", params={"prefix": g.address("")}).status_code == 403
     assert call("POST", "/jobs/{id}/objects", job, json={"action": "pin"}).status_code == 409
     contract.check_body("POST", "/jobs/matrix", "application/json", {"A": {"object": g.address("in/a")}, "B": [[1]]})
+
+
+@pytest.mark.not_core
+def test_the_digest_of_a_job_with_an_output_object_is_the_one_that_releases_have_stored(g):
+    job = g.post("hash", b"x", headers={"Idempotency-Key": "once"}, iterations=1, output="out").json()["id"]
+    parts = "hash", '{"job.output":1,"iterations":1}', f'{{"output_object":"{g.address("out")}"}}', "x"
+    assert g.fleet.servers.store().hget(f"job:{job}", "digest") == hashlib.sha256("\0".join(parts).encode()).hexdigest()

@@ -169,6 +169,15 @@ def test_without_a_worker_tiny_jobs_wait_in_bundles(fleet):
 
 
 @pytest.mark.not_core
+def test_workers_that_run_once_take_a_bundle_each(fleet):
+    jobs, count = backlog_without_a_worker(fleet)
+    while (before := fleet.stats()["jobs"]["completed"]) < count:
+        assert fleet.start_worker("--once", wait=False, MILLRACE_KINDS="hash").wait(60) == 0
+        assert fleet.stats()["jobs"]["completed"] > before
+    check_results(fleet, jobs)
+
+
+@pytest.mark.not_core
 def test_waiting_bundles_outlast_the_gateway_and_the_data_of_redis(fleet, servers):
     jobs, count = backlog_without_a_worker(fleet)
     fleet.gateways.pop().kill9()
