@@ -321,6 +321,15 @@ def test_python_can_be_switched_off_again(python_fleet, colleague):
                          "--cacert", "/etc/millrace/gateway.pem")
 
 
+def test_an_upgrade_replaces_the_worker_before_it_stops_the_gateway(fleet, package):
+    def time_of(unit, event):
+        return int(fleet.run("systemctl", "show", f"--property={event}TimestampMonotonic", "--value", unit))
+
+    before = time_of("millrace-worker", "ActiveEnter")
+    apt(fleet, "install", "--reinstall", package[0])
+    assert before < time_of("millrace-worker", "ActiveEnter") < time_of("millrace-api", "ActiveExit")
+
+
 def test_an_upgrade_keeps_settings_and_restarts_only_running_daemons(fleet, package):
     fleet.run("sh", "-c", "echo MILLRACE_LOG=debug >>/etc/millrace/common.env")
     fleet.run("systemctl", "disable", "--now", "millrace-api")

@@ -42,8 +42,8 @@ class Site:
         ssh.write_text(f'#!/bin/sh\nshift $(($# - 1))\nexec {shlex.join(made.command("sh", "-c"))} "$1"\n')
         ssh.chmod(0o755)
 
-    def try_play(self, *options, nodes=tuple(ADDRESSES), workers=("head",)):
-        """Returns the ended process. nodes: the group millrace_redis."""
+    def try_play(self, *options, nodes=tuple(ADDRESSES), workers=("head",), tree=REPOSITORY):
+        """Returns the ended process. nodes: the group millrace_redis. tree: the sources with the playbook."""
         groups = {"servers": ["head"], "gateways": ["head"], "workers": workers, "millrace_redis": nodes}
         hosts = {name: {"address": address, "ansible_ssh_executable": f"{self.folder}/{name}/ssh"}
                  for name, address in ADDRESSES.items()}
@@ -57,7 +57,7 @@ class Site:
         (self.folder / "hosts.json").write_text(json.dumps(inventory))
         env = {**os.environ, "HOME": str(self.folder), "ANSIBLE_LOG_PATH": f"{self.folder}/ansible.log"}
         return subprocess.run(["timeout", "1500", "ansible-playbook", "-i", self.folder / "hosts.json", *options,
-                               f"{REPOSITORY}/deploy/hosts/site.yml"], env=env,
+                               f"{tree}/deploy/hosts/site.yml"], env=env,
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
 
     def play(self, *options, **groups):
