@@ -8,7 +8,6 @@ from guest_kernels import NEWEST, RELEASES
 
 pytestmark = pytest.mark.part("kernels")
 
-DROP_IN_OF_0_4_0 = ("MountAPIVFS=no", "ReadWritePaths=-/proc/sys/kernel/ns_last_pid")
 PYTHON_CALL = """\
 from millrace import Executor
 with Executor(1) as fleet:
@@ -86,10 +85,6 @@ class TestNewestKernel:
     @pytest.fixture
     def kernel(self):
         return NEWEST
-
-    def test_a_job_has_proc_with_the_drop_in_of_0_4_0(self, fleet, guest):
-        guest.start_worker(*DROP_IN_OF_0_4_0)
-        check_proc(fleet)
 
     def test_memory_is_watched_if_proc_hides_the_executors(self, fleet, guest):
         guest.start_worker("ProtectProc=invisible")

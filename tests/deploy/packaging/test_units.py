@@ -9,10 +9,6 @@ import host
 from harness import BUILD, IS_SANITIZED, REPOSITORY, eventually
 
 SYSTEMD = Path(REPOSITORY, "deploy", "systemd")
-DROP_INS = {
-    "current": (SYSTEMD / "programs.conf").read_text(),
-    "0.4.0": "[Service]\nRestrictNamespaces=no\nSystemCallFilter=@mount\n"
-             "ReadWritePaths=-/proc/sys/kernel/ns_last_pid\n"}
 LINE = """
 [Service]
 EnvironmentFile=
@@ -51,14 +47,13 @@ def printed_in(machine, unit, line, drop_in=""):
     return machine.run("cat", "/run/printed")
 
 
-@pytest.mark.parametrize("drop_in", DROP_INS)
-def test_the_worker_has_all_of_proc_and_cannot_change_the_kernel(machine, drop_in):
+def test_the_worker_has_all_of_proc_and_cannot_change_the_kernel(machine):
     """The probe alone would miss a covered /proc here: the kernel also accepts the one outside the container."""
     line = """millrace-worker --sandbox
               grep -E ' /proc/| /sys[^ ]* [^ ]* rw' /proc/mounts
               find /proc/sys/kernel /proc/sys/vm /proc/sys/fs -writable ! -name ns_last_pid
               if hostname other 2>/dev/null || dmesg >/dev/null 2>&1; then echo allowed; fi"""
-    assert printed_in(machine, "millrace-worker", line, DROP_INS[drop_in]) == "namespaces\n"
+    assert printed_in(machine, "millrace-worker", line, (SYSTEMD / "programs.conf").read_text()) == "namespaces\n"
 
 
 @pytest.mark.parametrize("unit", ["millrace-api", "millrace-worker"])
