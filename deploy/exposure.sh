@@ -56,22 +56,6 @@ find_clear_route() {
         }' "$folder/manifests"
 }
 
-allow_plain_http() {
-    mkdir "$folder/plain"
-    cp "$folder/manifests" "$folder/plain/"
-    cat >"$folder/plain/kustomization.yaml" <<'END'
-resources: [manifests]
-patches:
-  - target: {kind: Deployment, name: millrace-api}
-    patch: |-
-      apiVersion: apps/v1
-      kind: Deployment
-      metadata: {name: millrace-api}
-      spec: {template: {spec: {containers: [{name: api, env: [{name: MILLRACE_PLAIN_HTTP, value: "1"}]}]}}}
-END
-    render "$folder/plain" >"$folder/manifests"
-}
-
 check_exposure() {
     if ! is_set MILLRACE_API_KEY_FILE; then
         if is_set MILLRACE_INSECURE; then check_open_gateways; fi
@@ -80,6 +64,6 @@ check_exposure() {
         [ -z "$route" ] || fail "the $route has no certificate, so keys would cross the network in clear. Give it one, or \
 add the component https (docs/operate/tls.md#kubernetes). If the network is private or something else adds TLS, add the \
 component plain-http. Nothing was changed"
-        allow_plain_http
+        patch_gateways '{template: {spec: {containers: [{name: api, env: [{name: MILLRACE_PLAIN_HTTP, value: "1"}]}]}}}'
     fi
 }

@@ -17,6 +17,22 @@ object_has() { print_object "$1" "$2" | grep -q "^[ -]*$3\$"; } # KIND NAME LINE
 
 gateway_has() { object_has Deployment millrace-api "$1"; } # LINE
 
+patch_gateways() { # SPEC
+    mkdir -p "$folder/patched"
+    cp "$folder/manifests" "$folder/patched/"
+    cat >"$folder/patched/kustomization.yaml" <<END
+resources: [manifests]
+patches:
+  - target: {kind: Deployment, name: millrace-api}
+    patch: |-
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: millrace-api}
+      spec: $1
+END
+    render "$folder/patched" >"$folder/manifests"
+}
+
 print_blob_volume() { # DEPLOYMENT
     print_object Deployment "$1" | awk '
         function flush() { if (text ~ /\n      [ -] name: blobs\n/) printf "%s", text; text = "\n" }

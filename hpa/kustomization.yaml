@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-# Scaling by work: a ScaledObject for each kind (docs/operate/scaling.md). It needs KEDA 2.20 or later, or 2.17 with the
-# component no-formula. components/ has what replaces it: cpu-hpa where there is no KEDA, scaledjob for jobs of hours; and
+# Scaling by work: a ScaledObject for each kind (docs/operate/scaling.md). It needs KEDA 2.20 or later.
+# components/ has what replaces it: cpu-hpa where there is no KEDA, scaledjob for jobs of hours; and
 # what adds to it: tolerance, for clusters that know it, and calendar, for working hours.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization

@@ -60,6 +60,11 @@ def crd_without_schema(api_version, kind):
                      "versions": [{"name": version, "served": True, "storage": True, "schema": schema}]}}
 
 
+def open_object(**properties):
+    """For the schema of a CRD: an object that may also have other fields."""
+    return {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": properties}
+
+
 def pod_of(owner):
     """The pod that the owner's controller would create."""
     template = owner["spec"]

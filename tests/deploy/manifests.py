@@ -38,7 +38,6 @@ RENDERINGS = {
     "eks-cpu-hpa": ("eks", ("cpu-hpa",)),
     "eks-scaledjob": ("eks", ("scaledjob",)),
     "eks-calendar": ("eks", ("calendar", "tolerance")),
-    "eks-no-formula": ("eks", ("calendar", "no-formula")),
     "local-monitoring": ("local", (ROOT / "k8s/components/monitoring",)),
     "local-programs": ("local", (ROOT / "k8s/components/programs",)),
     "local-programs-cpu-hpa": ("local", (ROOT / "k8s/components/programs", "cpu-hpa-programs")),

@@ -68,8 +68,6 @@ def kubectl(arguments):
         return (STATE / "keda").write_text("whole") and None
     if line == "get --raw /version":
         return print(json.dumps({"major": "1", "minor": said("version", "34")}))
-    if line == "get crd scaledobjects.keda.sh -o json":
-        return print('{"tolerance": {}}' if not (STATE / "old-keda").exists() else "{}")
     if arguments[:2] == ["get", "nodes"]:
         minikube, provider = NODES[said("cluster", "minikube")]
         return print(said("node", "192.0.2.9 2001:db8::9") if "InternalIP" in line else minikube if "minikube" in line else provider, end="")
@@ -89,7 +87,7 @@ def kubectl(arguments):
         return print(said("namespace-of-context"), end="")
     known = re.match(r"wait --for=condition=(Available deployment --all|Ready scaledobject -l \S+)|rollout status \S+|"
                      r"get (pod|deployment) -l|get statefulset|get configmap -o name|get crd|annotate pod|"
-                     r"delete (horizontalpodautoscaler|scaled|trigger|(service|networkpolicy) millrace-api-slots)", line)
+                     r"delete (horizontalpodautoscaler|scaled|trigger)", line)
     return None if known else f"the scripts' kubectl {line} is not foreseen"
 
 

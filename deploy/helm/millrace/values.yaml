@@ -62,7 +62,6 @@ scaling:
   keda: true
   kedaNamespace: keda
   horizonSeconds: 240 # how soon a backlog should be worked off; a longer time needs fewer pods
-  formula: true # needs KEDA 2.20, and is left out if Helm finds an older one
 
 rabbitmq:
   embedded: true # one broker, for a trial

@@ -208,7 +208,6 @@ def test_argo_cd_does_not_prune_the_blobs():
 
 @pytest.mark.parametrize(("values", "limit"), [
     ({}, "2G"), ({"workers": {"slots": 16}}, "8G"), ({"settings": {"MILLRACE_BLOB_CACHE_MAX": "50G"}}, "50G"),
-    ({"image": {"tag": "0.3.0"}}, None),
 ])
 def test_with_a_bucket_the_cache_of_workers_is_limited(values, limit):
     cluster = chart({"blobs": {"bucket": BLOB_BUCKET}, **values})
@@ -216,7 +215,7 @@ def test_with_a_bucket_the_cache_of_workers_is_limited(values, limit):
 
 
 @pytest.mark.parametrize(("values", "limit", "volume"), [
-    ({}, "4G", "16Gi"), ({"image": {"tag": "0.3.0"}}, None, "16Gi"),
+    ({}, "4G", "16Gi"),
     ({"settings": {"MILLRACE_DATA_CACHE_MAX": "0.5TiB"}}, "0.5TiB", "524Gi"),
     ({"settings": {"MILLRACE_DATA_CACHE_MAX": 10**10}}, "10000000000", "22Gi"),
 ])
@@ -264,7 +263,7 @@ def test_network_policies_follow_the_values():
     ({"workers": {"kinds": {"hash": {"minReplicas": 5}}}}, "minReplicas of the kind hash"),
     ({"workers": {"builtin": {"enabled": True, "minReplicas": 5}}}, "minReplicas of the set workers.builtin"),
     ({"workers": {**BUILTIN, "kinds": {"image": None}}}, "set workers.kinds.image.memoryMax to restore it"),
-    ({"workers": BUILTIN, "image": {"tag": "v0.5.1"}}, "raise image.tag to 0.6.0"),
+    ({"scaling": {"formula": False}}, "formula"),
     ({"workers": {"resident": {"enabled": True}}}, "set workers.builtin.enabled=true"),
     ({"workers": {**BUILTIN, "resident": {"enabled": True, "slots": 2}}}, "slots"),
     ({"settings": {"MILLRACE_RESIDENT": True}}, "see the value workers.resident"),
@@ -304,8 +303,8 @@ def test_keys_in_clear_are_refused_unless_they_are_meant(values, meant):
     assert plain_http_of(values | {"settings": {"MILLRACE_PLAIN_HTTP": meant}}) == ["1"]
 
 
-def test_images_that_are_held_at_0_6_get_no_setting_that_they_refuse():
-    assert not plain_http_of({"image": {"tag": "0.6.0"}, "settings": {"MILLRACE_PLAIN_HTTP": 1}})
+def test_the_reused_default_of_the_formula_changes_nothing():
+    assert chart({"scaling": {"formula": True}}).objects == chart({}).objects
 
 
 def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():
@@ -345,7 +344,7 @@ def test_monitoring_has_the_files_of_the_component():
 def test_monitoring_needs_the_operator_only_if_it_is_enabled():
     apis = ["keda.sh/v1alpha1"]
     assert "monitoring.enabled=false" in refusal({"monitoring": {"enabled": True}}, apis=apis)
-    assert chart({"monitoring": None}, apis=apis).objects == chart({}).objects  # as with the values of 0.4.0
+    assert chart({"monitoring": None}, apis=apis).objects == chart({}).objects  # as with --reuse-values
 
 
 def test_monitoring_follows_the_other_values():

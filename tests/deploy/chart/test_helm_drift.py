@@ -13,6 +13,7 @@ from manifests import ROOT, Cluster, build, kubectl
 # The fields that may differ: a pattern for the start of their path, and the reason.
 ALLOWED = {
     r"Namespace ": "helm creates it",
+    r"ConfigMap millrace-settings/": "the settings are compared in the pods",
     r".*/labels/app.kubernetes.io/part-of$": "some components omit this label",
     r"NetworkPolicy [a-z0-9-]+/metadata/labels/": "a component labels its policies to set their namespace",
     r".*/annotations/checksum/settings$": "replaces the hash in the names of ConfigMaps",
@@ -53,13 +54,12 @@ MIRRORED = {
     ("programs", "redis-sentinel"): {**PYTHON, "redis": {"replicas": 3}},
     ("blob-bucket", "programs"): {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}},
     ("blob-bucket-switch",): {"blobs": {**ON_DISK, "bucket": {**BLOB_BUCKET, "keepVolume": True}}},
-    ("programs", "../../hpa/components/no-formula"): {**PYTHON, "scaling": {"formula": False}},
     ("builtin",): {"workers": BUILTIN},
     ("builtin", "resident"): {"workers": RESIDENT},
     ("blob-bucket", "programs", "builtin", "resident"):
         {**PYTHON, "blobs": {"bucket": BLOB_BUCKET}, "workers": RESIDENT},
-    ("monitoring", "redis-sentinel", "../../hpa/components/no-formula", "builtin", "resident"):
-        {**MONITORING, "redis": {"replicas": 3}, "scaling": {"formula": False}, "workers": RESIDENT},
+    ("monitoring", "redis-sentinel", "builtin", "resident"):
+        {**MONITORING, "redis": {"replicas": 3}, "workers": RESIDENT},
 }
 BASE = {
     "gateway": {"resources": {"requests": {"cpu": "1", "memory": "512Mi"}}},
@@ -114,7 +114,7 @@ def differences(of_chart, of_kustomize, allowed=ALLOWED):
 
 
 def laptop(*components):
-    built = build("local", [(ROOT / "k8s/components" / name).resolve() for name in components])
+    built = build("local", [ROOT / "k8s/components" / name for name in components])
     assert not built.returncode, built.stderr
     cluster = Cluster("local", built.stdout.replace("minAvailable: 0%", "minAvailable: 0"))
     # The chart has one policy for blobs and buckets, the components one each.
@@ -125,7 +125,7 @@ def laptop(*components):
     return cluster
 
 
-@pytest.mark.parametrize("components", MIRRORED, ids=lambda names: "+".join(map(os.path.basename, names)) or "defaults")
+@pytest.mark.parametrize("components", MIRRORED, ids=lambda names: "+".join(names) or "defaults")
 def test_the_chart_equals_the_laptop_overlay(components):
     found = differences(chart(LAPTOP | MIRRORED[components]), laptop(*components))
     assert not found, "\n".join(found)

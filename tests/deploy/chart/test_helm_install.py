@@ -7,7 +7,7 @@ import shutil
 import pytest
 import yaml
 
-from api_server import CRDS
+from api_server import CRDS, open_object
 from helm import BLOB_BUCKET, CHART, Release
 from manifests import ROOT
 
@@ -182,38 +182,31 @@ def test_keda_in_another_namespace_is_noticed(release):
         release.kubectl("delete", "apiservice", name)
 
 
-def test_a_keda_whose_crd_lists_no_fields_of_the_spec_gets_the_formula(release):
+def test_an_old_keda_is_refused_unless_its_crd_lists_no_fields(release):
     def set_schema(schema):
         release.kubectl("patch", "crd", "scaledobjects.keda.sh", "--type=json", "-p",
                         json.dumps([{"op": "replace", "path": "/spec/versions/0/schema", "value": schema}]))
 
+    def allow_behaviors(*behaviors):
+        fallback = open_object(behavior={"type": "string", "enum": behaviors})
+        set_schema({"openAPIV3Schema": open_object(spec=open_object(fallback=fallback))})
+
     before = release.get("crd", "scaledobjects.keda.sh")["spec"]["versions"][0]["schema"]
-    anything = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
     try:
-        set_schema({"openAPIV3Schema": {**anything, "properties": {"spec": anything}}})
-        assert "formula: slots ?? jobs" in release.install({}, "--dry-run=server").stdout
+        allow_behaviors("static", "currentReplicas")
+        assert "KEDA is older than 2.20" in release.refusal({})
+        allow_behaviors("static", "scalingModifiers")
+        release.install({}, "--dry-run=server")
+        set_schema({"openAPIV3Schema": open_object(spec=open_object())})
+        release.install({}, "--dry-run=server")
     finally:
         set_schema(before)
 
 
 @pytest.mark.skipif(not CRDS.is_dir(), reason="no schemas: MILLRACE_SCHEMAS names a folder without crds")
-def test_the_formula_follows_the_version_of_keda_and_without_keda_the_workers_are_fixed(release):
-    def scaler():
-        return release.get("scaledobject", "millrace-worker-hash")["spec"]
-
-    def allow_behaviors(*behaviors):
-        path = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/fallback/properties/behavior/enum"
-        release.kubectl("patch", "crd", "scaledobjects.keda.sh", "--type=json", "-p",
-                        json.dumps([{"op": "replace", "path": path, "value": behaviors}]))
-
+def test_without_keda_the_workers_are_fixed(release):
     try:
-        allow_behaviors("static", "currentReplicas")
-        assert "without the formula" in release.install({}).stdout
-        assert "fallback" not in scaler() and "scalingModifiers" not in scaler()["advanced"]
-        allow_behaviors("static", "currentReplicas", "scalingModifiers")
-        assert "without the formula" not in release.install({}).stdout
-        assert scaler()["fallback"] and scaler()["advanced"]["scalingModifiers"]
-
+        release.install({})
         release.kubectl("scale", "deployment", "millrace-worker-hash", "--replicas=0")
         release.install({"scaling": {"keda": False}, "workers": {"fixedReplicas": 2}}, "--force-conflicts")
         assert release.get("deploy", "millrace-worker-hash")["spec"]["replicas"] == 2

@@ -21,16 +21,15 @@ OVERLAYS = {
 }
 # For each overlay, lists of components that are applied one after the other to the same fleet.
 CHANGES = {
-    "local": ("python egress egress-programs buckets monitoring pause cores calendar tolerance",
+    "local": ("python egress egress-programs buckets monitoring calendar tolerance",
               "python relaxed cpu-hpa-programs", "keys shared-volume builtin resident",
-              "redis-sentinel scaledjob no-formula"),
-    "eks": ("programs egress egress-programs pool buckets spot https pause cores calendar tolerance",
-            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob no-formula"),
+              "redis-sentinel scaledjob"),
+    "eks": ("programs egress egress-programs pool buckets spot https calendar tolerance",
+            "blob-bucket-switch disk-request cpu-hpa", "blob-bucket https-blobs redis-zones scaledjob"),
     "ec2": ("programs egress egress-programs buckets monitoring https-blobs calendar tolerance",
-            "cpu-hpa", "spot plain-http builtin", "scaledjob no-formula"),
+            "cpu-hpa", "spot plain-http builtin", "scaledjob"),
 }
 SMALL = "small blob-bucket python builtin resident"  # only for a new fleet
-BEFORE_SCALING_BY_WORK = "b798d2240208b5d62883d8f1c86262c2c9f2fe20"
 
 
 def components(root):
@@ -133,23 +132,23 @@ def test_components_are_admitted_and_leave_one_scaler_per_kind(api_server, overl
 
 
 @pytest.mark.parametrize("overlay", ["local", pytest.param("eks", marks=pytest.mark.part("systems"))])
-def test_an_upgrade_from_scaling_by_queue_length_equals_a_new_fleet(api_server, overlay, tmp_path):
+def test_an_upgrade_from_the_last_release_equals_a_new_fleet(api_server, overlay, tmp_path):
     earlier, folder = tmp_path / "earlier", tmp_path / "overlay"
     earlier.mkdir()
     folder.mkdir()
-    archive = versions.git("archive", BEFORE_SCALING_BY_WORK, "k8s", "hpa", "deploy")
+    archive = versions.git("archive", versions.versions()[-1].commit, "k8s", "hpa", "deploy")
     assert not archive.returncode, archive.stderr
     subprocess.run(["tar", "-x", "-C", earlier], input=archive.stdout, check=True)
     new = Fleet(api_server, overlay, folder)
-    new.apply("programs pause" + " shared-volume" * (overlay == "local"))  # an upgrade keeps the placement
+    new.apply("programs")
     expected = new.specs()
     expected["Deployment/millrace-worker-run"]["replicas"] = 3
 
     fleet = Fleet(api_server, overlay, folder)
-    fleet.apply("programs pause", root=earlier)
+    fleet.apply("programs", root=earlier)
     api_server.kubectl("-n", fleet.namespace, "scale", "deployment/millrace-worker-run", "--replicas=3")
     assert fleet.specs() != expected
-    fleet.apply("programs pause")
+    fleet.apply("programs")
     assert fleet.specs() == expected
     fleet.assert_pods_are_admitted()
 

@@ -4,21 +4,14 @@ manifests are real; the cluster is fake_kubectl.py."""
 import json
 import shutil
 import subprocess
-import sys
 
 import pytest
 import yaml
 
-import manifests
 from fake_cluster import WORKERS, Cluster
 from manifests import ROOT
 from scaled_objects import check_scaling_by_work
 
-sys.path.insert(0, str(ROOT / "tests" / "compat"))
-
-import versions  # noqa: E402
-
-BEFORE_THE_FORMULA = "b798d224"  # the last commit whose ScaledObjects had only the queue's trigger
 MATRIX = "millrace-worker-matrix"
 
 
@@ -134,17 +127,7 @@ def test_a_folder_is_rendered_and_manifests_without_a_gateway_are_rejected(clust
         assert cluster.run(*arguments).returncode == 2
 
 
-# ---- overlays that were written before the formula ------------------------------------------------------------
-
-
-@pytest.fixture(scope="module")
-def earlier(tmp_path_factory):
-    """A folder with the earlier components, for use as an operator's copies."""
-    folder = tmp_path_factory.mktemp("earlier")
-    archive = versions.git("archive", BEFORE_THE_FORMULA, "hpa/components", "k8s/components/programs")
-    assert not archive.returncode, archive.stderr
-    subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    return folder
+# ---- scalers that an overlay has changed ----------------------------------------------------------------------
 
 
 def patch(*operations, name=MATRIX):
@@ -153,93 +136,65 @@ def patch(*operations, name=MATRIX):
         [{"op": op, "path": f"/spec/{path}", "value": value} for op, path, value in operations])}
 
 
-def repairs(ended):
-    assert not ended.returncode, ended.stderr
-    return ended.stderr.splitlines()
+@pytest.mark.parametrize("overlay", ["local", "eks"])
+def test_shipped_scalers_are_accepted(cluster, overlay):
+    components = (ROOT / "k8s/components/programs", "calendar", ROOT / "k8s/components/builtin", "scaledjob")
+    applied = cluster.apply_overlay(overlay, *components)
+    assert (applied.returncode, applied.stderr) == (0, "")
 
 
-def test_shipped_manifests_need_no_repair(cluster):
-    assert not repairs(cluster.apply_overlay("local", ROOT / "k8s/components/programs", "calendar", "scaledjob"))
-    assert not repairs(cluster.apply_overlay("eks", "calendar", "no-formula"))
-
-
-def test_an_older_keda_gets_what_no_formula_makes(cluster):
+def test_an_older_keda_is_refused_unless_no_scaler_needs_it(cluster):
     (cluster.state / "old-keda").touch()
-    line, = repairs(cluster.apply_overlay("eks", "calendar"))
-    assert "older than 2.20" in line and "no-formula" in line and all(worker in line for worker in WORKERS)
-    applied, expected = cluster.applied(), manifests.rendered("eks-no-formula")
-    for kind in "ScaledObject", "ConfigMap", "PrometheusRule":
-        assert applied.all(kind) == expected.all(kind)
-    assert not repairs(cluster.apply_overlay("eks", "no-formula"))
+    refused = cluster.apply_overlay("eks")
+    assert refused.returncode == 1 and "older than 2.20" in refused.stderr and not cluster.objects
+    assert not cluster.apply_overlay("eks", "cpu-hpa").returncode
 
 
-def test_another_namespace_and_other_slots_reach_the_new_trigger_and_the_formula(cluster):
-    slots = {"target": {"kind": "Deployment", "name": MATRIX}, "patch": yaml.safe_dump({
-        "kind": "Deployment", "metadata": {"name": MATRIX},
-        "spec": {"template": {"spec": {"containers": [
-            {"name": "worker", "env": [{"name": "MILLRACE_SLOTS", "value": "16"}]}]}}}})}
-    changes = patch(("replace", "triggers/0/metadata/value", "16"),
-                    ("replace", "triggers/1/metadata/timezone", "Asia/Tokyo"))
-    lines = repairs(cluster.apply_overlay("local", "calendar", namespace="team", patches=[slots, changes]))
-    assert len(lines) == 2
+def test_another_namespace_needs_its_own_url(cluster):
+    url = "http://millrace-api-scaling.team.svc:9090/scaling"
+    refused = cluster.apply_overlay("local", namespace="team")
+    assert refused.returncode == 1 and refused.stderr.count(url) == len(WORKERS) and not cluster.objects
+    own_url = patch(("replace", "triggers/-1/metadata/url", url), name=".*")
+    assert not cluster.apply_overlay("local", namespace="team", patches=[own_url]).returncode
     check_scaling_by_work(cluster.applied("team"))
-    hours = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]["triggers"][1]
-    assert (hours["type"], hours["metadata"]["timezone"]) == ("cron", "Asia/Tokyo")
-
-
-@pytest.mark.parametrize("operation", [
-    ("replace", "triggers/0/metadata/value", "8"),  # the pod still has 4 slots
-    ("add", "triggers/-", {"type": "cpu", "metricType": "Utilization", "metadata": {"value": "80"}}),
-    ("replace", "advanced/scalingModifiers", {"formula": " + ".join(["(slots ?? jobs)"] * 9), "target": "36"}),
-], ids=["value", "cpu", "formula"])
-def test_changes_that_fit_the_formula_are_applied_as_they_are(cluster, operation):
-    assert not repairs(cluster.apply_overlay("eks", patches=[patch(operation)]))
 
 
 QUEUE = {"type": "rabbitmq", "metadata": {"mode": "QueueLength", "value": "4", "queueName": "millrace.matrix"}}
-OWN_FALLBACK = {"failureThreshold": 3, "replicas": 8}
+SLOTS = [("replace", path, "16") for path in (
+    "triggers/0/metadata/value", "triggers/-1/metadata/targetValue", "advanced/scalingModifiers/target")]
+NO_FORMULA = [("remove", "fallback", None), ("remove", "advanced/scalingModifiers", None)]
 
 
-@pytest.mark.parametrize("operation, cause, fallback", [
-    (("replace", "triggers", [QUEUE]), "replaces the triggers", None),
-    (("replace", "triggers/0/metadata/mode", "MessageRate"), "does not count the queue's length", None),
-    (("add", "fallback", OWN_FALLBACK), "needs the fallback", OWN_FALLBACK),
-    (("replace", "advanced", {"restoreToOriginalReplicaCount": True}), "needs a formula", None),
-], ids=["triggers", "mode", "fallback", "advanced"])
-def test_a_scaler_that_does_not_fit_the_formula_loses_it(cluster, operation, cause, fallback):
-    line, = repairs(cluster.apply_overlay("eks", patches=[patch(operation)]))
-    assert line.startswith(f"deploy/apply: {MATRIX}: ") and cause in line
-    spec = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]
-    assert "scalingModifiers" not in spec["advanced"] and spec.get("fallback") == fallback
-    assert "scalingModifiers" in cluster.objects["scaledobject/millrace-worker-hash"]["spec"]["advanced"]
+@pytest.mark.parametrize("operations", [
+    SLOTS, [*NO_FORMULA, ("replace", "triggers", [QUEUE])],
+    [("add", "triggers/-", {"type": "cpu", "metricType": "Utilization", "metadata": {"value": "80"}})],
+    [("replace", "advanced/scalingModifiers", {"formula": " + ".join(["(slots ?? jobs)"] * 9), "target": "36"})],
+], ids=["slots", "triggers", "cpu", "formula"])
+def test_consistent_changes_of_a_scaler_are_applied(cluster, operations):
+    applied = cluster.apply_overlay("eks", patches=[patch(*operations)])
+    assert (applied.returncode, applied.stderr) == (0, "")
 
 
-def test_a_copy_of_the_earlier_calendar_keeps_its_hours(cluster, earlier):
-    line, = repairs(cluster.apply_overlay("eks", earlier / "hpa/components/calendar"))
-    assert "would ignore your trigger" in line
-    spec = cluster.objects[f"scaledobject/{MATRIX}"]["spec"]
-    assert [one["type"] for one in spec["triggers"]] == ["rabbitmq", "metrics-api", "cron"]
-    assert "scalingModifiers" not in str(spec)
+@pytest.mark.parametrize("components, operations, remedy", [
+    ((), SLOTS[:1], "the slots of a pod"),
+    ((), SLOTS[:2], "the slots of a pod"),
+    (("calendar",), SLOTS, "any factor of hours"),
+    ((), [("replace", "triggers/1/metadata/valueLocation", "kinds.hash.slots")], "to kinds.matrix.slots"),
+    ((), [("add", "triggers/-", {"type": "cron", "name": "hours"})], "ignores trigger 2"),
+    ((), [("add", "triggers/-", QUEUE)], "ignores trigger 2"),
+    ((), [("remove", "triggers/1", None)], "needs the triggers slots"),
+    ((), [("replace", "triggers/0/metadata/mode", "MessageRate")], "the mode QueueLength"),
+    ((), NO_FORMULA[:1], "need each other"),
+    ((), NO_FORMULA[1:], "need each other"),
+], ids=["value", "target", "hours", "kind", "named", "unnamed", "missing", "mode", "fallback", "formula"])
+def test_a_scaler_that_would_use_a_wrong_number_is_refused(cluster, components, operations, remedy):
+    refused = cluster.apply_overlay("eks", *components, patches=[patch(*operations)])
+    line, last = refused.stderr.splitlines()
+    assert line.startswith(f"{MATRIX}: ") and remedy in line
+    assert refused.returncode == 1 and "Nothing was changed" in last and not cluster.objects
 
 
-def test_copies_of_the_earlier_programs_and_cores_scale_by_work(cluster, earlier):
-    lines = repairs(cluster.apply_overlay("local", earlier / "k8s/components/programs", ROOT / "k8s/components/keys"))
-    assert len(lines) == 2 and "former component cores" in lines[0] and "valueLocation" in lines[1]
-    check_scaling_by_work(cluster.applied("default"))
-    assert "millrace-api-slots" in cluster.named("service") & cluster.named("networkpolicy")
-    assert not repairs(cluster.apply_overlay("local", ROOT / "k8s/components/programs"))
-    assert "millrace-api-slots" not in cluster.named("service") | cluster.named("networkpolicy")
-
-
-def test_what_cannot_be_repaired_is_refused_before_any_change(cluster, earlier):
-    refused = cluster.apply_overlay("eks", earlier / "hpa/components/pause")
-    assert refused.returncode == 1 and "Remove your copy of the component pause" in refused.stderr
-    refused = cluster.apply_overlay("eks", patches=[patch(("add", "triggers/-", QUEUE | {"name": "jobs"}))])
-    assert refused.returncode == 1 and "two triggers are named jobs" in refused.stderr
-    assert not cluster.objects
-
-
-def test_a_pool_is_applied_without_repairs_and_is_reported_when_the_manifests_lose_it(cluster):
+def test_a_pool_is_applied_and_is_reported_when_the_manifests_lose_it(cluster):
     programs, pool = (ROOT / "k8s/components" / name for name in ("programs", "pool"))
     added = cluster.apply_overlay("eks", programs, pool)
     assert (added.returncode, added.stderr) == (0, "")

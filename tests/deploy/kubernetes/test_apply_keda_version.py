@@ -4,15 +4,12 @@ import json
 
 import pytest
 
+from api_server import open_object
 from harness import eventually
 from manifests import ROOT
 
 LOCAL = ROOT / "k8s" / "overlays" / "local"
 pytestmark = pytest.mark.part("systems")
-
-
-def open_object(**properties):
-    return {"type": "object", "x-kubernetes-preserve-unknown-fields": True, "properties": properties}
 
 
 def install_keda_2_19(api_server):
@@ -25,15 +22,9 @@ def install_keda_2_19(api_server):
                                                                  check=False).stderr, deadline=120)
 
 
-def formulas(api_server):
-    return {one["spec"]["advanced"].get("scalingModifiers", {}).get("formula")
-            for one in api_server.get("default", "scaledobject")}
-
-
-def test_the_formula_is_applied_only_where_keda_accepts_its_fallback(api_server):
-    assert "formula" not in api_server.run(ROOT / "deploy" / "apply", LOCAL).stderr
-    assert formulas(api_server) == {"slots ?? jobs"}
+def test_a_keda_that_does_not_know_the_fallback_is_refused(api_server):
+    api_server.run(ROOT / "deploy" / "apply", LOCAL)
     api_server.kubectl("delete", "scaledobject", "--all")
     install_keda_2_19(api_server)
-    assert "KEDA is older than 2.20" in api_server.run(ROOT / "deploy" / "apply", LOCAL).stderr
-    assert formulas(api_server) == {None}
+    refused = api_server.run(ROOT / "deploy" / "apply", LOCAL, check=False)
+    assert refused.returncode == 1 and "KEDA is older than 2.20" in refused.stderr

@@ -88,7 +88,6 @@ def test_a_total_of_memory_sizes_only_the_default_pool(total):
 
 @pytest.mark.parametrize(("values", "message"), [
     ({"workers": {"pools": POOLS}}, "python.enabled=true"),
-    (values_with(POOLS) | {"image": {"tag": "0.3.0"}}, "0.3.0 has no pools"),
     ({"settings": {"MILLRACE_POOLS": "arm"}}, "see the value workers.pools"),
     (values_with({"default": LARGE}), "to workers.kinds.run"),
     (values_with({"a.b": LARGE}), 'rename the pool "a.b"'),

@@ -44,17 +44,13 @@ def test_one_node_becomes_three_and_one_again(stopped):
         first.stop()
 
 
-def test_replicas_wait_for_old_programs_and_an_undone_step_removes_the_guard(stopped):
+def test_an_undone_step_removes_the_guard(stopped):
     single, replica, _ = stopped
     single.start(is_single=True)
     stopped.write()
-    old_program = single.connect()
-    old_program.evalsha(old_program.script_load("return 1"), 0)
     replica.start()
-    replica.await_log("older than 0.4.0")
-    assert not replica.is_ready() and single.guard()[0] == 0 and not single.client.info()["connected_slaves"]
-    old_program.connection_pool.disconnect()
     stopped.assert_complete()
+    assert single.guard()[0] == 1
     replica.stop()
     assert single.guard()[0] == 0
 

@@ -61,15 +61,15 @@ def test_the_backlog_is_that_of_the_kind_as_the_gateway_declares_it(cluster):
     assert queues == {queue_of(kind) for kind, _ in KINDS}
 
 
-@each_rendering(*(name for name in RENDERINGS if "cpu-hpa" not in name and "no-formula" not in name))
+@each_rendering(*(name for name in RENDERINGS if "cpu-hpa" not in name))
 def test_every_kind_scales_by_the_gateways_number(cluster):
     check_scaling_by_work(cluster)
 
 
 @pytest.mark.parametrize("overlay, components", [
-    ("local", ("calendar", "pause", "cores", PROGRAMS, "tolerance")),
-    ("local", (PROGRAMS, "scaledjob", "pause", "calendar", ROOT / "k8s/components/https")),
-    ("eks", ("cores", PROGRAMS, "pause", "calendar", ROOT / "k8s/components/https")),
+    ("local", ("calendar", PROGRAMS, "tolerance")),
+    ("local", (PROGRAMS, "scaledjob", "calendar", ROOT / "k8s/components/https")),
+    ("eks", (PROGRAMS, "calendar", ROOT / "k8s/components/https")),
     ("ec2", (PROGRAMS, "calendar", ROOT / "k8s/components/monitoring", ROOT / "k8s/components/https-blobs")),
 ])
 def test_components_can_be_combined(overlay, components):
@@ -79,10 +79,6 @@ def test_components_can_be_combined(overlay, components):
     check_scaling_by_work(cluster)
     assert "hours" in triggers_of(cluster.get("ScaledObject", "millrace-worker-matrix"))
     assert {one["metadata"].get("namespace") for one in cluster.objects} <= {cluster.namespace, "kube-system", None}
-
-
-def test_pause_and_cores_change_nothing():
-    assert Cluster("local", build("local", ["cores", "pause"]).stdout).objects == rendered("local").objects
 
 
 def test_calendar_after_cpu_hpa_changes_nothing():
@@ -109,12 +105,6 @@ def test_working_hours_stand_beside_the_queue_and_within_its_maximum():
     assert [jobs, slots] == rendered("eks").get("ScaledObject", target(one))["spec"]["triggers"]
     assert hours["type"] == "cron" and "authenticationRef" not in hours
     assert 0 < int(hours["metadata"]["desiredReplicas"]) <= maximum(one) and one["spec"]["minReplicaCount"] == 0
-
-
-def test_no_formula_keeps_all_triggers_and_nothing_that_an_older_keda_refuses():
-    for one in rendered("eks-no-formula").all("ScaledObject"):
-        assert one["spec"]["triggers"] == rendered("eks-calendar").get("ScaledObject", target(one))["spec"]["triggers"]
-        assert "scalingModifiers" not in str(one)
 
 
 @each_rendering("local", "eks", "ec2", "local-tolerance", "eks-scaledjob")

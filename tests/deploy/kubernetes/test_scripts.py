@@ -259,12 +259,9 @@ def test_images_that_are_there_are_left_alone(script):
     assert "images" not in applied(script) and not any(call.startswith("docker") for call in calls(script))
 
 
-@pytest.mark.parametrize("version, has_old_keda, is_known", [("34", False, False), ("35", False, True), ("36+", False, True),
-                                                            ("36", True, False)])
-def test_a_tolerance_is_asked_for_where_it_is_known(script, version, has_old_keda, is_known):
+@pytest.mark.parametrize("version, is_known", [("34", False), ("35", True), ("36+", True)])
+def test_a_tolerance_is_asked_for_where_it_is_known(script, version, is_known):
     (script.state / "version").write_text(version)
-    if has_old_keda:
-        (script.state / "old-keda").touch()
     assert not script("local").returncode
     assert ("../../hpa/components/tolerance" in applied(script)["components"]) == is_known
 

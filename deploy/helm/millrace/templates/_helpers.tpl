@@ -28,12 +28,10 @@ metadata:
 {{- define "millrace.storeSecret" }}{{ .Values.redis.existingSecret | default "millrace-store" }}{{ end }}
 {{- define "millrace.keySecret" }}{{ .Values.keys.existingSecret | default "millrace-api-keys" }}{{ end }}
 
-{{/* The next eight are conditions: they give "true" or nothing. */}}
-{{- define "millrace.hasOldImages" }}{{ if regexMatch "^v?0[.][1-3][.]" .Values.image.tag }}true{{ end }}{{ end }}
-
+{{/* The next six are conditions: they give "true" or nothing. */}}
 {{- define "millrace.hasSentinel" }}{{ if eq (int .Values.redis.replicas) 3 }}true{{ end }}{{ end }}
 
-{{/* The values lack `monitoring` after an upgrade from 0.4.0 with --reuse-values. */}}
+{{/* With --reuse-values, the values of an earlier release may lack `monitoring`. */}}
 {{- define "millrace.hasMonitoring" }}{{ if (.Values.monitoring).enabled }}true{{ end }}{{ end }}
 
 {{- define "millrace.hasExporter" }}{{ if .Values.redis.embedded }}{{ include "millrace.hasMonitoring" . }}{{ end }}{{ end }}
@@ -46,17 +44,6 @@ metadata:
 
 {{/* False under helm template and Argo CD, where every lookup is empty. */}}
 {{- define "millrace.seesCluster" }}{{ if lookup "v1" "Namespace" "" "kube-system" }}true{{ end }}{{ end }}
-
-{{/* KEDA's CRD has the fallback behavior scalingModifiers from 2.20 on. A CRD that lists no fields counts as new. */}}
-{{- define "millrace.usesFormula" }}
-{{- $isKnown := true }}
-{{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "scaledobjects.keda.sh" }}
-{{- with dig "schema" "openAPIV3Schema" "properties" "spec" "properties" dict (first .spec.versions) }}
-{{- $isKnown = dig "fallback" "properties" "behavior" "enum" list . | has "scalingModifiers" }}
-{{- end }}
-{{- end }}
-{{- if and .Values.scaling.formula $isKnown }}true{{ end }}
-{{- end }}
 
 {{/* JSON: a map without the defaults that the user has removed. With --reuse-values they are still there, as null. */}}
 {{- define "millrace.withoutNulls" }}

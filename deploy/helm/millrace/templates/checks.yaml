@@ -38,9 +38,6 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
     {{- fail (printf "Millrace %s has no setting %s, so no pod would start: correct the name in settings (docs/reference/settings.md)" $.Chart.AppVersion .) }}
   {{- end }}
 {{- end }}
-{{- if and (include "millrace.hasBuiltin" .) (regexMatch "^v?0[.][1-5]([^0-9]|$)" .Values.image.tag) }}
-  {{- fail (printf "the gateways of Millrace %s have no number to scale workers.builtin on: raise image.tag to 0.6.0 or later, or set workers.builtin.enabled=false" .Values.image.tag) }}
-{{- end }}
 
 {{- with include "millrace.clearRoute" . }}
   {{- if not (has (toString $.Values.settings.MILLRACE_PLAIN_HTTP) (list "1" "true")) }}
@@ -50,9 +47,7 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
 
 {{- /* Pools. The gateways place jobs by the declared sizes, so the pods must have room for them. */}}
 {{- with $pools := include "millrace.pools" . | fromYaml }}
-  {{- if include "millrace.hasOldImages" $ }}
-    {{- fail (printf "Millrace %s has no pools: raise image.tag, or remove workers.pools" $.Values.image.tag) }}
-  {{- else if gt (len $pools) 7 }}
+  {{- if gt (len $pools) 7 }}
     {{- fail (printf "workers.pools has %d pools, and takes up to 7: remove some" (len $pools)) }}
   {{- end }}
   {{- $default := set (include "millrace.kinds" $ | fromYaml).run "memoryMax" (include "millrace.defaultSlotSize" $) }}
@@ -81,6 +76,14 @@ Renders nothing. It stops an installation or upgrade that cannot work, before an
       "  helm install keda keda --repo https://kedacore.github.io/charts -n keda --create-namespace --wait\n"
       "or run a fixed number of workers with --set scaling.keda=false.\n"
       "helm template does not ask the cluster: add --api-versions keda.sh/v1alpha1") }}
+  {{- end }}
+  {{- /* The fallback behavior scalingModifiers is new in 2.20. A CRD that lists no fields counts as new. */}}
+  {{- with lookup "apiextensions.k8s.io/v1" "CustomResourceDefinition" "" "scaledobjects.keda.sh" }}
+    {{- with dig "schema" "openAPIV3Schema" "properties" "spec" "properties" dict (first .spec.versions) }}
+      {{- if not (dig "fallback" "properties" "behavior" "enum" list . | has "scalingModifiers") }}
+        {{- fail "KEDA is older than 2.20: upgrade it, or run a fixed number of workers with --set scaling.keda=false" }}
+      {{- end }}
+    {{- end }}
   {{- end }}
   {{- $api := lookup "apiregistration.k8s.io/v1" "APIService" "" "v1beta1.external.metrics.k8s.io" }}
   {{- $found := dig "spec" "service" "namespace" .Values.scaling.kedaNamespace $api }}

@@ -71,9 +71,7 @@ spec:
             {{- include "millrace.serverEnv" . | nindent 12 }}
             - {name: MILLRACE_METRICS_PORT, value: "9090"}
             - {name: MILLRACE_API_KEY_FILE, value: /etc/millrace/keys/keys}
-            {{- if not (regexMatch "^v?0[.][1-6]([^0-9]|$)" .Values.image.tag) }} {{- /* those refuse the name */}}
             - {name: MILLRACE_PLAIN_HTTP, value: "1"} {{- /* checks.yaml has refused what is neither safe nor meant */}}
-            {{- end }}
             - {name: MILLRACE_COMMANDS_FILE, value: /etc/millrace/commands/commands.json}
             - {name: MILLRACE_SCALE_HORIZON_SECONDS, value: {{ quote .Values.scaling.horizonSeconds }}}
             {{- if not (hasKey .Values.settings "MILLRACE_CONNECTIONS_MAX") }}

@@ -1,7 +1,6 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
 A ScaledObject for each kind and pool, as in hpa/ and k8s/components/builtin. hpa/README.md explains the fields. */ -}}
 {{- if .Values.scaling.keda }}
-{{- $usesFormula := include "millrace.usesFormula" . }}
 {{- $hasOwnCa := and .Values.tls.caSecret (not .Values.rabbitmq.embedded) -}}
 apiVersion: v1
 kind: Service
@@ -69,15 +68,11 @@ spec:
         url: http://millrace-api-scaling.{{ $.Release.Namespace }}.svc:9090/scaling
         valueLocation: {{ if $worker.pool }}pools.{{ $worker.pool }}{{ else if eq $queue "builtin" }}builtin{{ else }}kinds.{{ $queue }}{{ end }}.slots
         targetValue: {{ quote $worker.slots }}
-  {{- if $usesFormula }}
   fallback: {behavior: scalingModifiers, failureThreshold: 7, replicas: 1}
-  {{- end }}
   advanced:
-    {{- if $usesFormula }}
     scalingModifiers:
       formula: slots ?? jobs
       target: {{ quote $worker.slots }}
-    {{- end }}
     horizontalPodAutoscalerConfig:
       behavior:
         scaleUp:

@@ -1,12 +1,5 @@
 {{- /* SPDX-License-Identifier: Apache-2.0
-Each pod has a checksum of the values that it reads from these, so a change replaces it.
-Only the pods of chart 0.3.0 read millrace-settings. They need it if they restart during an upgrade. */ -}}
-apiVersion: v1
-kind: ConfigMap
-{{ include "millrace.metadata" (list . "millrace-settings") }}
-data:
-  {{- include "millrace.settings" . | trim | nindent 2 }}
----
+Each pod has a checksum of the values that it reads from these, so a change replaces it. */ -}}
 apiVersion: v1
 kind: ConfigMap
 {{ include "millrace.metadata" (list . "millrace-commands") }}

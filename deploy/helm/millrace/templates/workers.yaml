@@ -4,9 +4,7 @@ programs and resident give the reasons for these fields. */ -}}
 {{- $usesS3 := include "millrace.usesS3" . }}
 {{- $fetchesBlobs := include "millrace.workersFetchBlobs" . }}
 {{- $blobVolume := and $fetchesBlobs (not .Values.blobs.bucket.url) | empty | ternary "blobs" "millrace-blob-cache" }}
-{{- /* Workers before 0.4.0 would refuse the limits for the caches of blobs and data. */}}
-{{- $isOld := include "millrace.hasOldImages" . }}
-{{- $limitsCache := not (or (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") $isOld) }}
+{{- $limitsCache := not (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") }}
 {{- $timeLimit := int .Values.timeLimitSeconds }}
 {{- $images := dict "image" "millrace-worker-image" "builtin" "millrace-worker-image" "run" "millrace-worker-python" }}
 {{- $dataGi := include "millrace.gibibytes" (get .Values.settings "MILLRACE_DATA_CACHE_MAX") | max 4 }}
@@ -88,7 +86,7 @@ spec:
             {{- if not (hasKey $.Values.settings "MILLRACE_PACKAGES_CACHE_MAX") }}
             - {name: MILLRACE_PACKAGES_CACHE_MAX, value: 5G}
             {{- end }}
-            {{- if not (or (hasKey $.Values.settings "MILLRACE_DATA_CACHE_MAX") $isOld) }}
+            {{- if not (hasKey $.Values.settings "MILLRACE_DATA_CACHE_MAX") }}
             - {name: MILLRACE_DATA_CACHE_MAX, value: 4G}
             {{- end }}
             {{- else }}
