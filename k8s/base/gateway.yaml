@@ -8,6 +8,7 @@ metadata:
   name: millrace-api
   namespace: millrace
   labels: {app.kubernetes.io/name: millrace-api, app.kubernetes.io/component: gateway}
+  annotations: {millrace/format: "7"} # of the data in Redis. deploy/apply replaces gateways of another one faster
 spec:
   replicas: 2
   revisionHistoryLimit: 3

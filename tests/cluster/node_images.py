@@ -22,9 +22,8 @@ from suite import conda
 CACHE = ROOT / "build" / "cluster"
 STAND_INS = Path(__file__).with_name("Dockerfile")
 PAUSE = "docker.io/library/pause:local"
-# What the programs are built from. CMake leaves out the folders that are missing. Only 0.5.0 has embed.cmake, and it
-# lacks toolchain.sh.
-SOURCES = ("CMakeLists.txt", "common", "kinds", "api", "worker", "docker", "tools/embed.cmake", "tools/toolchain.sh",
+# What the programs are built from. CMake leaves out the folders that are missing.
+SOURCES = ("CMakeLists.txt", "common", "kinds", "api", "worker", "docker", "tools/toolchain.sh",
            "deploy/conda/client.sh", "clients/python/millrace/packer")
 
 
@@ -60,7 +59,7 @@ def copy_sources(tree, context):
     for name in SOURCES:
         if (tree / name).is_dir():
             shutil.copytree(tree / name, context / name, ignore=shutil.ignore_patterns("__pycache__", "*.md"))
-        elif (tree / name).exists():
+        else:
             (context / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(tree / name, context / name)
     for_build = re.findall(r"^build: .*\n", (tree / "tools/packages.txt").read_text(), re.MULTILINE)

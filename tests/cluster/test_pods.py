@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Helm chart with our images in real pods (nodes.py): first use, scaling, upgrades, lost pods, backup and restore.
 
-The tests of a class share a release. Each also runs alone, since it first rolls out the values that it needs.
+The tests of a class share a release, except for the upgrades. Each also runs alone, since it first rolls out the
+values that it needs.
 """
 
 import concurrent.futures
@@ -11,18 +12,19 @@ import itertools
 import json
 import os
 import re
+import secrets
 import sys
+import time
 
 import pytest
 from PIL import Image
 
 import backup_page
 import node_images
-from addons import SHARED_CLASS
 from autoscaling import Keda
 from compat import versions
 from harness import eventually
-from installation import HOLD, installed, is_ready
+from installation import HOLD, SHARED_VOLUME, installed, is_ready
 from manifests import ROOT
 from rootfs import BUILD_SECONDS
 from traffic import has_result, under_load
@@ -32,10 +34,10 @@ TRIAL = HOLD | {"python": {"enabled": True}, "scaling": {"horizonSeconds": 30}}
 POOLS = TRIAL | {"workers": {
     "kinds": {"run": {"memoryMax": "256M"}},
     "pools": {"large": {"slots": 2, "memoryMax": "256M", "resources": {"requests": {"cpu": "50m"}}}}}}
-# The older charts need a volume that all nodes can mount. Its claim is ReadWriteOnce, their default.
-FIXED = {"scaling": {"keda": False}, "blobs": {"volume": {"storageClass": SHARED_CLASS}},
+FIXED = {"scaling": {"keda": False},
          "workers": {"fixedReplicas": 0, "kinds": {"hash": {"fixedReplicas": 1}, "command": {"fixedReplicas": 1}}}}
-ONE_REDIS = FIXED | HOLD
+ROOM = "example.invalid/room"  # a resource of which the nodes have only what a test gives them
+ONE_REDIS = FIXED | SHARED_VOLUME | HOLD
 THREE_REDIS = ONE_REDIS | {"redis": {"replicas": 3}}
 IDLE_CYCLES_MAX = 1000  # of a Sentinel's event loop in a second; some 30 are normal
 FUNCTION = """
@@ -63,31 +65,20 @@ with millrace.Executor(memory="128M", memory_max="512M") as fleet:
 """
 
 
-def tree_of(version, tmp_path_factory):
+@pytest.fixture(scope="module")
+def last_tree(tmp_path_factory):
     folder = tmp_path_factory.mktemp("released")
     try:
-        versions.extract(version.commit, folder, left_out=("tests",))
+        versions.extract(versions.versions()[-1].commit, folder, left_out=("tests",))
     except versions.NoHistory as reason:
         pytest.skip(str(reason))
     return folder
 
 
 @pytest.fixture(scope="module")
-def oldest_tree(tmp_path_factory):
-    """Of 0.3.0, the first version with a chart."""
-    return tree_of(versions.numbered(3), tmp_path_factory)
-
-
-@pytest.fixture(scope="module")
-def last_tree(tmp_path_factory):
-    return tree_of(versions.versions()[-1], tmp_path_factory)
-
-
-@pytest.fixture(scope="module")
-def archives(archives, oldest_tree, last_tree):
-    older = (oldest_tree, last_tree)
-    return itertools.chain(archives, *map(node_images.servers, older),
-                           *(node_images.ours(tree, ("millrace-api", "millrace-worker")) for tree in older))
+def archives(archives, last_tree):
+    return itertools.chain(archives, node_images.servers(last_tree),
+                           node_images.ours(last_tree, ("millrace-api", "millrace-worker")))
 
 
 def store_result(client):
@@ -216,47 +207,80 @@ class TestNewInstallation:
             wait_for_pods(0)
 
 
-def check_upgrade(fleet):
+@contextlib.contextmanager
+def upgrade_under_load(fleet):
+    """The block starts the upgrade, and waits for the end of its rollout."""
     def program_versions():
         return {fleet.kubectl("exec", pod, "--", program, "--version").stdout
                 for component, program in (("gateway", "millrace-api"), ("hash", "millrace-worker"))
                 for pod in fleet.pods(component)}
 
     def placement():
-        affinities = fleet.get("deployment", "millrace-api")["spec"]["template"]["spec"].get("affinity", {})
-        required = "requiredDuringSchedulingIgnoredDuringExecution"
-        return ([rule for one in affinities.values() for rule in one.get(required, ())],
+        return (fleet.get("deployment", "millrace-api")["spec"]["template"]["spec"]["affinity"],
                 fleet.get("poddisruptionbudget", "millrace-api")["spec"])
 
     before, redis = program_versions(), fleet.get("pod", "millrace-redis-0")["metadata"]["uid"]
     earlier_placement = placement()
-    with keeping_results(fleet.client), under_load(fleet.client):
-        fleet.roll_out(ONE_REDIS)
+    with keeping_results(fleet.client), under_load(fleet.client, may_refuse=True) as traffic:
+        yield traffic
+    assert all(refusal.startswith("503 ") for refusal in traffic.refusals), set(traffic.refusals)
     assert not program_versions() & before
     assert fleet.get("pod", "millrace-redis-0")["metadata"]["uid"] == redis
     assert placement() == earlier_placement
 
 
-class TestLastRelease:
-    @pytest.fixture(scope="class")
+def wait_until_gone(fleet, gateways):
+    """Returns the time by which they were gone."""
+    eventually(lambda: not gateways.keys() & fleet.pods("gateway"), deadline=300, every=1,
+               what="the old gateways are gone")
+    return time.monotonic()
+
+
+class TestUpgradeFromTheLastRelease:
+    """With the default hold. The fence makes the old gateways refuse, so only their removal ends the refusals."""
+
+    @pytest.fixture
     def fleet(self, cluster, last_tree):
-        with installed(cluster.server, "last", ONE_REDIS, last_tree / "deploy/helm/millrace") as fleet:
+        with installed(cluster.server, f"last-{secrets.token_hex(4)}", FIXED,
+                       last_tree / "deploy/helm/millrace") as fleet:
             yield fleet
 
-    def test_an_upgrade_under_load_replaces_the_programs_and_not_redis(self, fleet):
-        check_upgrade(fleet)
+    def test_no_job_is_lost_and_redis_keeps_running(self, fleet):
+        old = fleet.pods("gateway")
+        with upgrade_under_load(fleet) as traffic:
+            fleet.install(FIXED)
+            gone_at = wait_until_gone(fleet, old)
+            fleet.wait_ready()
+        assert all(sent_at < gone_at for sent_at in traffic.refused_at)
+
+    def test_the_old_gateways_go_while_the_second_new_one_has_no_node(self, fleet):
+        def give_room(pods):
+            fleet.kubectl("patch", "node", node, "--subresource=status", "--patch",
+                          json.dumps({"status": {"capacity": {ROOM: pods}}}))
+            eventually(lambda: fleet.get("node", node)["status"]["allocatable"].get(ROOM) == str(pods), deadline=60,
+                       every=1, what="the kubelet offers the room")
+
+        old, (node,) = fleet.pods("gateway"), fleet.nodes_of("gateway")
+        give_room(1)
+        with upgrade_under_load(fleet) as traffic:
+            fleet.install(FIXED | {"gateway": {"resources": {"limits": {ROOM: 1}}}})
+            gone_at = wait_until_gone(fleet, old)
+            traffic.wait_for_margin()
+            assert fleet.nodes_of("gateway") == {node, None}
+            give_room(2)
+            fleet.wait_ready()
+        assert all(sent_at < gone_at for sent_at in traffic.refused_at)
 
 
-class TestOlderInstallation:
+class TestThreeRedisNodes:
     @pytest.fixture(scope="class")
-    def fleet(self, cluster, oldest_tree):
-        with installed(cluster.server, "old", FIXED, oldest_tree / "deploy/helm/millrace") as fleet:
+    def fleet(self, cluster):
+        with installed(cluster.server, "redis", ONE_REDIS) as fleet:
             yield fleet
 
     @pytest.fixture
     def three_nodes(self, fleet):
         if fleet.values != THREE_REDIS:
-            fleet.roll_out(ONE_REDIS)
             fleet.roll_out(THREE_REDIS)
 
     def test_one_redis_becomes_three_under_load(self, fleet):

@@ -40,6 +40,7 @@ class Traffic:
         self._client = client
         self.accepted = []  # id, input
         self.refusals = []
+        self.refused_at = []  # when each of those submits was sent, by time.monotonic
         self.seconds = []  # of each submit
 
     def run(self, is_over):
@@ -58,10 +59,14 @@ class Traffic:
             if status == 202:
                 self.accepted.append((json.loads(text)["id"], data))
             else:
-                self.refusals.append(f"{status} {text[:240]}")
+                self._note_refusal(f"{status} {text[:240]}", start)
         except (OSError, http.client.HTTPException) as error:
-            self.refusals.append(type(error).__name__)
+            self._note_refusal(type(error).__name__, start)
         self.seconds.append(time.monotonic() - start)
+
+    def _note_refusal(self, cause, sent_at):
+        self.refusals.append(cause)
+        self.refused_at.append(sent_at)
 
     def wait_for_margin(self):
         wanted = len(self.accepted) + MARGIN
@@ -99,7 +104,8 @@ def under_load(client, may_refuse=False):
             is_over.set()
             running.result()
             refused = dict(collections.Counter(traffic.refusals))
-            print(f"{len(traffic.accepted)} accepted, refused: {refused or 'none'}, "
-                  f"the longest submit took {max(traffic.seconds):.1f} s")
+            span = max(traffic.refused_at, default=0) - min(traffic.refused_at, default=0)
+            print(f"{len(traffic.accepted)} accepted, refused: {refused or 'none'}, the refused ones were sent within "
+                  f"{span:.1f} s, the longest submit took {max(traffic.seconds):.1f} s")
     lost = [job for job, data in traffic.accepted if not has_result(client, job, data)]
     assert not lost and (may_refuse or not refused), f"{len(lost)} lost: {lost[:10]}; refused: {refused}"

@@ -307,6 +307,11 @@ def test_the_reused_default_of_the_formula_changes_nothing():
     assert chart({"scaling": {"formula": True}}).objects == chart({}).objects
 
 
+def test_the_gateways_name_the_format_of_their_data():
+    current = re.search(r"CURRENT = (\d+)", (ROOT / "common/store/lua/lib/formats.lua").read_text())[1]
+    assert chart({}).get("Deployment", "millrace-api")["metadata"]["annotations"]["millrace/format"] == current
+
+
 def test_the_schema_refuses_unknown_names_in_every_section_of_the_values():
     schema = json.loads((CHART / "values.schema.json").read_text())
 

@@ -182,6 +182,17 @@ def test_keda_in_another_namespace_is_noticed(release):
         release.kubectl("delete", "apiservice", name)
 
 
+def test_only_an_upgrade_to_another_format_replaces_the_gateways_together(release):
+    def rollout():
+        release.install({})
+        return release.get("deploy", "millrace-api")["spec"]["strategy"]["rollingUpdate"]
+
+    assert rollout() == {"maxUnavailable": 0, "maxSurge": 1}
+    release.kubectl("annotate", "deployment", "millrace-api", "millrace/format-")
+    assert rollout() == {"maxUnavailable": "50%", "maxSurge": "100%"}
+    assert rollout() == {"maxUnavailable": 0, "maxSurge": 1}
+
+
 def test_an_old_keda_is_refused_unless_its_crd_lists_no_fields(release):
     def set_schema(schema):
         release.kubectl("patch", "crd", "scaledobjects.keda.sh", "--type=json", "-p",

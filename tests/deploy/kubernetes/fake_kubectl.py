@@ -68,6 +68,8 @@ def get(objects, words, options):
     found = {key: one for key, one in objects.items() if key.split("/")[0] in kinds}
     if "app.kubernetes.io/name=millrace-api" in options:
         gateway = found.get("deployment/millrace-api")
+        if gateway and "millrace/format" in options[-1]:
+            return print(f'millrace/format: "{gateway["metadata"]["annotations"]["millrace/format"]}"', end="")
         sources = gateway["spec"]["template"]["spec"]["containers"][0]["envFrom"] if gateway else []
         return print(*(one["configMapRef"]["name"] for one in sources if "configMapRef" in one), end="")
     if "env[*].name" in " ".join(options):

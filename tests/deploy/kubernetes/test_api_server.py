@@ -149,6 +149,9 @@ def test_an_upgrade_from_the_last_release_equals_a_new_fleet(api_server, overlay
     api_server.kubectl("-n", fleet.namespace, "scale", "deployment/millrace-worker-run", "--replicas=3")
     assert fleet.specs() != expected
     fleet.apply("programs")
+    assert fleet.specs()["Deployment/millrace-api"]["strategy"]["rollingUpdate"] == {
+        "maxUnavailable": "50%", "maxSurge": "100%"}
+    fleet.apply("programs")  # the format no longer changes
     assert fleet.specs() == expected
     fleet.assert_pods_are_admitted()
 
