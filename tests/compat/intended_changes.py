@@ -8,6 +8,7 @@ If a program that follows the manual notices a change, the change also needs an 
 INTERFACE = [
     "setting MILLRACE_ONE_OWNER: its default was 1, is 0",
     "setting MILLRACE_UNFETCHED_SECONDS: its default was 0, is 2592000",
+    "events: bundle-taken-apart is missing",
     "events: file-not-followed is missing",
     "events: store-not-durable is missing",
     "events: store-not-guarded is missing",

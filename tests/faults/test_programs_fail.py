@@ -40,7 +40,7 @@ def test_worker_killed_at_its_claim(servers, fleet, proxies):
     fleet.start_gateway()
     worker = fleet.start_worker(MILLRACE_REDIS_URL=proxy.url(servers.redis_url))
     proxy.black_hole = True
-    job = fleet.submit_hash(b"x")
+    job = fleet.submit_alone(b"x")
     eventually(lambda: fleet.stats()["queues"]["hash"]["ready"] == 0)
     assert fleet.job(job)["state"] == "pending"
     worker.kill9()

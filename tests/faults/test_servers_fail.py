@@ -178,7 +178,7 @@ def test_an_unroutable_publish_goes_to_the_outbox(servers, make_fleet):
     fleet.start_gateway()
     connection = servers.amqp()
     connection.channel().queue_delete("millrace.hash")
-    answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"x")
+    answer = fleet.call("PUT", "/enqueue?iterations=1&deadline=600", data=b"x")
     assert answer.status_code == 202 and answer.json()["held"] == "outbox"
     connection.close()
     fleet.start_worker()  # declares it again

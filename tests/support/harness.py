@@ -590,6 +590,10 @@ class Fleet:
     def submit_hash(self, data, iterations=1, gateway=None, headers=None):
         return self._accepted("PUT", f"/enqueue?iterations={iterations}", gateway, data, headers)
 
+    def submit_alone(self, data, **more):
+        """A hash with a message of its own: a deadline keeps it out of bundles."""
+        return self.submit("hash", data, iterations=1, deadline=86400, **more)
+
     def _accepted(self, method, path, gateway, body, headers):
         answer = self.call(method, path, gateway, data=body, headers=headers)
         assert answer.status_code == 202, f"{method} {path}: {answer.status_code} {answer.text}"

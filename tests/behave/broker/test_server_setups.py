@@ -113,14 +113,14 @@ def slow_confirms(fleet):
 @pytest.mark.not_core
 def test_only_one_submit_waits_for_a_queue_that_does_not_confirm(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=5000)
-    jobs = [fleet.submit_hash(b"%d" % i) for i in range(3)]
+    jobs = [fleet.submit_alone(b"%d" % i) for i in range(3)]
     with suspended_leader(standing_servers, "millrace.hash"):
         report = fleet.call("GET", "/audit").json()  # the broker reports such a queue as empty
         assert report["ok"] and report["kinds"]["hash"]["messages"] is None, report
         assert report["unchecked"] == ["messages of hash: their queue does not answer"]
         started, before = time.monotonic(), slow_confirms(fleet)
         for i in range(10):
-            answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"later %d" % i)
+            answer = fleet.call("PUT", "/enqueue?iterations=1&deadline=600", data=b"later %d" % i)
             assert (answer.status_code, answer.json()["held"]) == (202, "outbox")
             jobs.append(answer.json()["id"])
         # After the deadline of 5 s the gateway avoids the queue for 5 s; then one more submit may try it.
@@ -141,7 +141,7 @@ def test_only_one_submit_waits_for_a_queue_that_does_not_confirm(fleet, standing
 def test_unconfirmed_mark_expires_without_further_submits(fleet, standing_servers):
     fleet.start_gateway(MILLRACE_CONFIRM_DEADLINE_MS=500)
     with suspended_leader(standing_servers, "millrace.hash"):
-        fleet.call("DELETE", f"/jobs/{fleet.submit_hash(b'x')}")  # empties the outbox, as another gateway might
+        fleet.call("DELETE", f"/jobs/{fleet.submit_alone(b'x')}")  # empties the outbox, as another gateway might
         assert readyz(fleet)["unconfirmed"] == ["hash"]
     eventually(lambda: readyz(fleet)["accepts_by"] == "broker", deadline=60)
 

@@ -112,7 +112,7 @@ def test_a_client_continues_from_its_position_in_a_group_after_redis_is_emptied(
 def test_a_stopping_gateway_answers_requests_that_wait_for_an_audit(servers, fleet):
     store = servers.store()
     gateway = fleet.start_gateway()
-    lost = fleet.submit_hash(b"x")
+    lost = fleet.submit_alone(b"x")
     purge(servers, "hash")
     store.config_resetstat()
     calls = begin_calls(fleet, ("GET", "/audit"), ("GET", "/audit"))

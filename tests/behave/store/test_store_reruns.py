@@ -44,13 +44,9 @@ def test_a_job_that_is_passed_on_has_its_run_listed_only_if_it_has_started(store
     assert claim(store, job)[1] == 1
 
 
-@pytest.mark.parametrize("released", ["gateway", "worker"])
-def test_a_retried_job_has_all_its_reruns_again(store, released):
-    """A released script leaves the field as it is."""
+def test_a_retried_job_has_all_its_reruns_again(store):
     job = make_pending(store)
     requeue(store, store.leased(job), "one")
     assert store.fail(store.leased(job), "permanent") == "failed"
-    if released == "worker":
-        store.r.hset(f"job:{job.id}", "reruns", "one\n")
-        assert store.ask("retry", id=job.id) == "ok"
+    assert store.ask("retry", id=job.id) == "ok"
     assert not store.r.hexists(f"job:{job.id}", "reruns")

@@ -65,18 +65,11 @@ def test_expired_groups_leave_the_list_of_an_idle_fleet(store):
     assert store.r.zrange("groups", 0, -1) == [kept.encode()]
 
 
-@pytest.mark.parametrize("how", ["view", "end", "loss"])
-def test_a_group_of_an_older_release_is_listed_after_its_next_use(store, how):
+def test_a_group_that_its_member_has_restored_is_listed(store):
     group = store.make_set()
     job = make_pending(store, group=group)
-    store.r.delete("groups")
-    if how == "view":
-        store.view(group)
-    elif how == "end":
-        fail(store, job)
-    else:
-        store.lose_all()
-        store.leased(job)
+    store.lose_all()
+    store.leased(job)
     assert listed(store) == [group]
 
 

@@ -219,7 +219,7 @@ local function step_index(set, rank)
     for i = 1, #jobs, 4 do
         ids[#ids + 1] = jobs[i]
         local queue = jobs[i + 2]
-        if queue == 'run' and suffix ~= '' then
+        if queue == 'run' and call('EXISTS', 'work:pools') == 1 then
             queue = queue_of(queue, call('HGET', 'job:' .. jobs[i], 'placed'))
         end
         local id, is_pending, group = jobs[i], jobs[i + 1] == 'pending' and rank + (i - 1) / 4 < pending, jobs[i + 3]

@@ -24,12 +24,6 @@ def exceptions(fleet):
     return report["exceptions"]
 
 
-def submit_alone(fleet, data):
-    """A hash with a message of its own: a deadline keeps it out of bundles. For a moment after the previous test the
-    gateway still makes bundles for that test's worker, and later unpacks them, which restores a deleted record."""
-    return fleet.submit("hash", data, iterations=1, deadline=3600)
-
-
 @pytest.fixture
 def fleet(renewed_fleet):
     return renewed_fleet
@@ -61,7 +55,7 @@ def test_jobs_that_wait_run_and_retry_are_backed(fleet):
     running = fleet.submit("spin", seconds=30)
     fleet.wait_state(running, "in-progress")
     waiting = [fleet.submit("spin", seconds=0) for _ in range(3)]
-    hashes = [submit_alone(fleet, b"x") for _ in range(5)]
+    hashes = [fleet.submit_alone(b"x") for _ in range(5)]
     report = is_fine(audit(fleet))
     assert report["kinds"]["spin"] == {"live": 4, "messages": 4, "outbox": 0, "leases": 1}
     assert report["kinds"]["hash"]["messages"] == len(hashes) and len(waiting) == 3
@@ -139,20 +133,20 @@ def test_jobs_whose_messages_were_purged_are_suspected(standing_servers, fleet):
     start_holding_worker(fleet, MILLRACE_KINDS="spin")
     alive = [fleet.submit("spin", seconds=30), fleet.submit("spin", seconds=0)]
     fleet.wait_state(alive[0], "in-progress")
-    lost = [submit_alone(fleet, b"%d" % i) for i in range(3)]
+    lost = [fleet.submit_alone(b"%d" % i) for i in range(3)]
     purge(standing_servers, "hash")
     found = exceptions(fleet)
     assert [each["id"] for each in found] == lost
     for each in found:
         assert each["kind"] == "hash" and each["state"] == "pending" and each["suspected"] is True
         assert "0 messages for 3 jobs" in each["why"]
-    later = submit_alone(fleet, b"later")  # its message may be anybody's: there are three too few still
+    later = fleet.submit_alone(b"later")  # its message may be anybody's: there are three too few still
     found = exceptions(fleet)
     assert [each["id"] for each in found] == lost and later not in lost
 
 
 def test_a_single_lost_message_is_noticed_beside_idle_workers(standing_servers, fleet):
-    lost = submit_alone(fleet, b"x")
+    lost = fleet.submit_alone(b"x")
     purge(standing_servers, "hash")
     fleet.start_worker()
     (found,) = exceptions(fleet)
@@ -173,14 +167,14 @@ def test_a_worker_that_vanished_with_its_message_is_told_by_its_lease(standing_s
 
 
 def test_a_record_that_was_deleted_by_hand(fleet, store):
-    job = submit_alone(fleet, b"x")
+    job = fleet.submit_alone(b"x")
     store.delete(f"job:{job}")
     (found,) = exceptions(fleet)
     assert found == {"id": job, "kind": "hash", "state": "", "why": "the index names it, and it has no record"}
 
 
 def test_records_that_the_index_has_wrong(fleet, store):
-    ended, moved, mortal = (submit_alone(fleet, b"x") for _ in range(3))
+    ended, moved, mortal = (fleet.submit_alone(b"x") for _ in range(3))
     store.hset(f"job:{ended}", "state", "completed")
     store.zadd("ix:hash", {moved: 2e13 + (time.time() + 600) * 1000})
     store.pexpire(f"job:{mortal}", 600_000)

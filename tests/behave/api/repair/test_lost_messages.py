@@ -23,7 +23,7 @@ BASIC_ACK = bytes([0, 60, 0, 80])  # class and method of a confirm
 
 def submit_hashes(fleet, *sizes):
     inputs = [random.Random(number).randbytes(size) for number, size in enumerate(sizes)]
-    return {fleet.submit_hash(data): data for data in inputs}
+    return {fleet.submit_alone(data): data for data in inputs}
 
 
 def republished(fleet):

@@ -252,8 +252,8 @@ def test_the_audit_counts_a_job_that_a_worker_holds_without_a_claim(fleet):
 
 
 def frozen_worker(fleet):
-    """Starts a worker and stops it with SIGSTOP. Stopping only the executor is not enough, because the worker replaces it
-    after 5 s."""
+    """Starts a worker and stops it with SIGSTOP. Stopping only the executor is not enough, because the worker
+    replaces it after 5 s."""
     worker = start_worker(fleet, MILLRACE_SLOTS=1)
     worker.sigstop()
     return worker
