@@ -264,7 +264,8 @@ def test_a_run_in_place_starts_again_only_after_the_fence_has_ended_it(servers, 
         fleet = make_fleet(*arguments, **settings)
         fleet.build = old
         return fleet
-    fleet = in_place.start_gateway(servers, make_old_fleet, tmp_path, MILLRACE_LEASE_SECONDS=6)
+    fleet = in_place.start_gateway(servers, make_old_fleet, tmp_path, MILLRACE_LEASE_SECONDS=6,
+                                   MILLRACE_IN_PLACE_LEASE_SECONDS=15)
     with contextlib.closing(Proxy(servers.amqp_port)) as broker:
         in_place.start_willing(fleet, MILLRACE_AMQP_URL=broker.url(servers.amqp_url))
         shell = in_place.Shell(fleet, tmp_path / "work")

@@ -633,7 +633,7 @@ class Fleet:
         jobs = []
 
         def is_bundling():
-            jobs.append(self.submit_hash(b"first"))
+            jobs.append(self.submit_hash(b"first", iterations=1000))  # a tiny one is bundled without a worker, too
             self.wait_state(jobs[-1], "completed")
             return any("bundle" in line for line in self.events("job-completed", job_id=jobs[-1]))
         eventually(is_bundling, what="bundles")

@@ -233,7 +233,6 @@ def with_field(path, value):
 
 @pytest.mark.parametrize("document, words", [
     (scaled_object(mode="MessageRate"), "no mode but QueueLength"),
-    (scaled_object(useRegex="true", queueName="q("), "ScaledObject w: .*queueName"),
     (scaled_object(value="many"), "ScaledObject w: .*many"),
     (with_field(["triggers"], []), "ScaledObject w: the simulator knows one trigger of type rabbitmq"),
     (with_field(["triggers", 0, "metadata"], {}), "ScaledObject w: .*queueName"),

@@ -47,7 +47,8 @@ def bundles_of(fleet, jobs):
 
 
 def await_large_bundles(fleet):
-    eventually(lambda: bool(*bundles_of(fleet, submit_together(fleet, 20 * KIB))), 30, every=0.2)
+    """Until the gateway knows of a worker. The probe is no tiny job, which would be bundled anyway."""
+    eventually(lambda: bool(*bundles_of(fleet, submit_batch(fleet, 20 * KIB, iterations=1000))), 30, every=0.2)
 
 
 def pose_as_worker(servers):

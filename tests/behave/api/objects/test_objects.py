@@ -379,6 +379,6 @@ def test_answers_about_objects_fit_the_openapi_document(g):
 
 @pytest.mark.not_core
 def test_the_digest_of_a_job_with_an_output_object_is_the_one_that_releases_have_stored(g):
-    job = g.post("hash", b"x", headers={"Idempotency-Key": "once"}, iterations=1, output="out").json()["id"]
-    parts = "hash", '{"job.output":1,"iterations":1}', f'{{"output_object":"{g.address("out")}"}}', "x"
+    job = g.submit("hash", b"x", headers={"Idempotency-Key": "once"}, iterations=1, output="out/a")
+    parts = "hash", '{"job.output":1,"iterations":1}', f'{{"output_object":"{g.address("out/a")}"}}', "x"
     assert g.fleet.servers.store().hget(f"job:{job}", "digest") == hashlib.sha256("\0".join(parts).encode()).hexdigest()

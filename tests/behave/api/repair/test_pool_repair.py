@@ -57,8 +57,8 @@ def test_audit__counts_the_messages_of_each_pool(fleet):
     assert found["ok"], found
     assert (found["kinds"]["run"]["live"], found["kinds"]["run"]["leases"]) == (6, 1)
     purge(fleet.servers, "run-arm")
-    [only] = audit(fleet)["exceptions"]
-    assert (only["kind"], only["pool"], only["suspected"]) == ("run", "arm", True)
+    lost = audit(fleet)["exceptions"]
+    assert [(one["kind"], one["pool"], one["suspected"]) for one in lost] == [("run", "arm", True)] * 2
     fleet.servers.store().expire(f"job:{waiting}", 600)
     first = audit(fleet)["exceptions"][0]
     assert (first["id"], first["pool"]) == (waiting, "arm")
