@@ -92,8 +92,8 @@ static void renew(struct fleet *f, const struct worker *w)
 
 static void beat(struct fleet *f, const struct worker *w)
 {
-    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "profile"),
-               f->slots, on_answer, expect(f));
+    store_beat(w->store, w->name, sampled(f, "beat"), "", w->jobs.data, sampled(f, "profile"), f->slots, on_answer,
+               expect(f));
 }
 
 static void offer(struct fleet *f, const struct worker *w)

@@ -61,13 +61,13 @@ struct bundler {
     int             open_handles;
     uv_idle_t       idle; /* publishes the jobs of one loop iteration together */
     bool            is_stopped;
-    char            codes[KIND_COUNT];   /* from lua/fleet/readers.lua */
-    size_t          bytes_in_flight;     /* of all bundles */
-    int             polls;               /* in flight */
-    int64_t         asked_ms;            /* mono: of the oldest of them, or earlier */
-    int64_t         polled_ms;           /* mono; 0: nothing yet */
-    int64_t         offset_ms;           /* the store's clock minus the monotonic clock */
-    struct queue queues[KIND_COUNT][BROKER_LANES];
+    char            codes[KIND_COUNT]; /* from lua/fleet/readers.lua */
+    size_t          bytes_in_flight;   /* of all bundles */
+    int             polls;             /* in flight */
+    int64_t         asked_ms;          /* mono: of the oldest of them, or earlier */
+    int64_t         polled_ms;         /* mono; 0: nothing yet */
+    int64_t         offset_ms;         /* the store's clock minus the monotonic clock */
+    struct queue    queues[KIND_COUNT][BROKER_LANES];
 };
 
 static void on_readers(void *ctx, const struct store_reply *reply)

@@ -23,9 +23,9 @@ struct strays {
     struct gateway  *gw;
     struct ticker    ticker;
     enum channel     channel;
-    int              queue;   /* the work queue, one of whose lanes is consumed */
-    struct delivery *taken;   /* owned */
-    bool             is_lost; /* the channel closed after that delivery */
+    int              queue;                        /* the work queue, one of whose lanes is consumed */
+    struct delivery *taken;                        /* owned */
+    bool             is_lost;                      /* the channel closed after that delivery */
     bool             is_unserved[WORK_QUEUES_MAX]; /* a pool has messages, but no worker */
     bool             has_strays[WORK_QUEUES_MAX];  /* nor a job */
 };

@@ -141,7 +141,7 @@ static void on_earlier(void *ctx, const struct store_reply *reply)
 
 void objects_find_earlier(struct submit *s)
 {
-    const struct msg *m = s->msg;
+    const struct msg          *m = s->msg;
     const struct store_objects call = {
         .verb = "earlier", .idem = s->has_derived_id ? m->id : m->idempotency, .digest = m->digest};
 

@@ -3,8 +3,6 @@
 
 import uuid
 
-import pytest
-
 from store_scripts import (  # noqa: F401  (some are fixtures)
     CHECK, DAY, Group, by_name, finish_member, make_pending, server, store)
 
