@@ -26,9 +26,9 @@ import redis
 import cloudpickle_copy
 from harness import eventually  # type: ignore
 
-# Times in records, messages and scores are ms since 1970. Scores in the ix: keys add 1 or 2 x 10^13
+# Times in records, messages and scores are ms since 1970. Scores in ix: and listed: add 1 to 3 x 10^13
 # (common/store/lua/lib/lib.lua). The time after the dash in a worker's name must not match.
-TIME = re.compile(r"(?<![0-9a-f.-])[12]?[0-9]{13}(?![0-9a-f.])")
+TIME = re.compile(r"(?<![0-9a-f.-])[1-3]?[0-9]{13}(?![0-9a-f.])")
 SCORE_OFFSET = 10 ** 13
 RANGE_MS = 3000 * 86400 * 1000  # a number this close to the recording is a time; leap days may be 8 years apart
 PROPERTIES = ("content_type", "headers", "delivery_mode", "message_id", "type", "correlation_id", "timestamp")

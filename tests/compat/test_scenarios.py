@@ -78,6 +78,7 @@ def user(make_fleet, standing_servers, version, tmp_path):
 
 
 def assert_same_answers(fleet, version, scenario, apart_from=()):
+    eventually(lambda: not fleet.servers.store().hexists("run_id", "step"), 60, what="the end of the migration")
     old = {path: answer for path, answer in read(version, scenario, "answers.json").items() if path not in apart_from}
     new = stored.answers(fleet, os.path.join(version.folder, scenario))
     assert not list(stored.differences(old, new))
