@@ -83,9 +83,12 @@ static void on_polled(void *ctx, const struct store_reply *reply)
 
 void lanes_on_store(struct lanes *l)
 {
-    struct buf limits = {0};
+    struct store_queue queues[WORK_QUEUES_MAX];
+    struct buf         limits = {0};
 
-    store_lanes_poll(l->gw->store, l->gw->queue_names, l->durable, l->waiting, l->gw->work_queue_count, on_polled, l);
+    for (int i = 0; i < l->gw->work_queue_count; i++)
+        queues[i] = (struct store_queue){l->gw->queue_names[i], l->durable[i], l->waiting[i]};
+    store_lanes_poll(l->gw->store, queues, l->gw->work_queue_count, on_polled, l);
     if (!l->gw->auth)
         return;
     auth_put_slots(l->gw->auth, &limits);

@@ -69,7 +69,7 @@ static void finish(struct joiner *j)
 static void fail(struct joiner *j, const struct fault *why)
 {
     if (why->err != ERR_BUSY && !blob_is_unreachable(why->err) && !j->ticker.is_closed)
-        store_join(j->gw->store, (const char *const[]){"fail", j->id, why->detail, NULL}, NULL, NULL);
+        store_join(j->gw->store, &(struct store_join){.verb = "fail", .id = j->id, .reason = why->detail}, NULL, NULL);
     finish(j);
 }
 
@@ -86,15 +86,16 @@ static void on_sealed(void *ctx, enum err e, const struct fault *why)
 {
     struct joiner *j = ctx;
     const char    *name;
-    char           size[24];
 
     if (e) {
         fail(j, why);
     } else if (j->ticker.is_closed) {
         finish(j);
     } else {
-        snprintf(size, sizeof size, "%lld", (long long)spill_info(j->spill, 0, &name)->size);
-        store_join(j->gw->store, (const char *const[]){"done", j->id, name, size, NULL}, on_done, j);
+        int64_t size = spill_info(j->spill, 0, &name)->size;
+
+        store_join(j->gw->store, &(struct store_join){.verb = "done", .id = j->id, .blob = name, .size = size}, on_done,
+                   j);
     }
 }
 
@@ -143,11 +144,11 @@ static store_fn on_read, on_held;
 static void continue_join(struct joiner *j)
 {
     if (j->at < j->count)
-        store_join(j->gw->store, (const char *const[]){"hold", j->id, NULL}, on_held, j);
+        store_join(j->gw->store, &(struct store_join){.verb = "hold", .id = j->id}, on_held, j);
     else if (j->is_last)
         spill_seal(j->spill, NULL, on_sealed, j);
     else
-        store_join(j->gw->store, (const char *const[]){"read", j->id, j->cursor, NULL}, on_read, j);
+        store_join(j->gw->store, &(struct store_join){.verb = "read", .id = j->id, .cursor = j->cursor}, on_read, j);
 }
 
 static void on_written(void *ctx, enum err e, const struct fault *why)
@@ -204,10 +205,10 @@ static void on_read(void *ctx, const struct store_reply *reply)
 
     drop_sources(j);
     if (reply->answer == STORE_OK) {
-        j->is_last = !strcmp(items->id, "over");
-        snprintf(j->cursor, sizeof j->cursor, "%s", (const char *)items->data);
+        j->is_last = !reply->has_more;
+        snprintf(j->cursor, sizeof j->cursor, "%s", reply->last_id);
         j->sources = xcalloc(reply->item_count, sizeof *j->sources);
-        for (size_t i = 1; i < reply->item_count; i++)
+        for (size_t i = 0; i < reply->item_count; i++)
             j->sources[j->count++] =
                 (struct source){xstrdup(items[i].id), xmemdup(items[i].data, items[i].len), items[i].len};
     }
@@ -223,13 +224,13 @@ static void on_taken(void *ctx, const struct store_reply *reply)
         finish(j);
         return;
     }
-    snprintf(j->id, sizeof j->id, "%s", reply->items->id);
+    snprintf(j->id, sizeof j->id, "%s", reply->last_id);
     j->ticker.is_wanted = true; /* more jobs may wait */
     j->spill = spill_new(j->gw);
     if (spill_create(j->spill, NULL, -1, 0, &j->target, &why))
         fail(j, &why);
     else
-        store_join(j->gw->store, (const char *const[]){"read", j->id, "", NULL}, on_read, j);
+        store_join(j->gw->store, &(struct store_join){.verb = "read", .id = j->id, .cursor = ""}, on_read, j);
 }
 
 static void on_tick(void *ctx)
@@ -241,7 +242,7 @@ static void on_tick(void *ctx)
         return;
     }
     j->ticker.is_busy = true;
-    store_join(j->gw->store, (const char *const[]){"take", NULL}, on_taken, j);
+    store_join(j->gw->store, &(struct store_join){.verb = "take"}, on_taken, j);
 }
 
 void joiner_kick(struct joiner *j) { ticker_kick(&j->ticker); }

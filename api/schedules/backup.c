@@ -18,7 +18,7 @@
 struct backup {
     struct gateway *gw;
     json_t         *all;       /* owned: id -> fields as JSON text, or time of deletion (monotonic ms) */
-    char            since[24]; /* the last change that was read */
+    int64_t         since;     /* the last change that was read */
     int64_t         epoch;     /* of the store that has this whole copy */
     int64_t         reread_ms; /* mono: when to read all schedules again; 0: never */
     int             in_flight; /* store calls */
@@ -53,7 +53,8 @@ static void on_checked(void *ctx, const struct outcome *outcome)
     struct adoption *a = ctx;
 
     if (!outcome->err)
-        store_schedule(a->store, (const char *const[]){"adopt", a->id, outcome->needs, NULL}, NULL, NULL);
+        store_schedule(a->store, &(struct store_schedule){.verb = "adopt", .id = a->id, .needs = outcome->needs}, NULL,
+                       NULL);
     free(a);
 }
 
@@ -84,10 +85,10 @@ static void on_changes(void *ctx, const struct store_reply *reply)
     struct backup *b = ctx;
 
     b->in_flight--;
-    if (reply->answer != STORE_OK || reply->epoch != b->epoch || reply->item_count < 2)
+    if (reply->answer != STORE_OK || reply->epoch != b->epoch || !reply->item_count)
         return;
-    snprintf(b->since, sizeof b->since, "%s", reply->items->id);
-    for (size_t i = 1; i < reply->item_count; i++) {
+    b->since = reply->position;
+    for (size_t i = 0; i < reply->item_count; i++) {
         backup_note(b, reply->items[i].id, reply->items[i].data);
         if (lacks_needs(reply->items[i].data) && !b->gw->is_stopping) {
             adopt(b->gw, &reply->items[i]);
@@ -112,13 +113,14 @@ static void restore(struct backup *b)
     json_t     *value;
 
     b->epoch = store_epoch(b->gw->store);
-    strcpy(b->since, "0");
+    b->since = 0;
     json_object_foreach(b->all, id, value)
     {
         const char *fields = json_is_string(value) ? json_string_value(value) : "";
 
         b->in_flight++;
-        store_schedule(b->gw->store, (const char *const[]){"restore", id, fields, NULL}, on_restored, b);
+        store_schedule(b->gw->store, &(struct store_schedule){.verb = "restore", .id = id, .fields = fields},
+                       on_restored, b);
     }
 }
 
@@ -130,10 +132,10 @@ void backup_update(struct backup *b)
         restore(b);
     if (b->reread_ms && mono_ms() >= b->reread_ms) {
         b->reread_ms = 0;
-        strcpy(b->since, "0");
+        b->since = 0;
     }
     b->in_flight++;
-    store_schedule(b->gw->store, (const char *const[]){"changes", b->since, NULL}, on_changes, b);
+    store_schedule(b->gw->store, &(struct store_schedule){.verb = "changes", .since = b->since}, on_changes, b);
 }
 
 void backup_start(struct gateway *gw)

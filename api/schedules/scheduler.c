@@ -24,8 +24,7 @@
 #include "common/ticker.h"
 
 #define PERIOD_MS 500
-#define BATCH "16"
-#define MS_BYTES 24
+#define BATCH 16
 #define STEP_MS 5000 /* a smaller step of the clock is ignored */
 
 struct scheduler {
@@ -56,13 +55,16 @@ static void turn_free(struct turn *t)
 /* note: why there is no job, or "". */
 static void end_due(struct turn *t, const char *job, const char *note)
 {
-    char due[MS_BYTES], next[MS_BYTES] = "inf";
+    const struct store_schedule done = {.verb = "done",
+                                        .id = t->id,
+                                        .turn = t->key,
+                                        .job = job,
+                                        .note = note,
+                                        .was_ms = t->due_ms,
+                                        .due_ms = t->next_ms};
 
-    snprintf(due, sizeof due, "%lld", (long long)t->due_ms);
-    if (t->next_ms >= 0)
-        snprintf(next, sizeof next, "%lld", (long long)t->next_ms);
     log_event(EVENT_SCHEDULE_DUE, LOG_TEXT("schedule", t->id), LOG_TEXT("job_id", job), LOG_TEXT("reason", note));
-    store_schedule(t->gw->store, (const char *const[]){"done", t->id, due, next, job, note, t->key, NULL}, NULL, NULL);
+    store_schedule(t->gw->store, &done, NULL, NULL);
     turn_free(t);
 }
 
@@ -79,10 +81,10 @@ static void on_recorded(void *ctx, const struct store_reply *reply)
 /* A 202 waits for the store, so that the client's next call sees the job on any gateway. */
 static void end_requested(struct turn *t, const struct outcome *outcome)
 {
-    const char *const done[] = {"done", t->id, "", "", t->job, "", t->key, NULL};
+    const struct store_schedule done = {.verb = "done", .id = t->id, .turn = t->key, .job = t->job, .note = ""};
 
     if (outcome->err) {
-        store_schedule(t->gw->store, done, NULL, NULL);
+        store_schedule(t->gw->store, &done, NULL, NULL);
         submit_respond(t->request, outcome);
         turn_free(t);
         return;
@@ -94,7 +96,7 @@ static void end_requested(struct turn *t, const struct outcome *outcome)
     t->accepted.kind = t->kind;
     log_event(EVENT_SCHEDULE_CHANGED, LOG_TEXT("schedule", t->id), LOG_TEXT("act", "run"), LOG_TEXT("job_id", t->job),
               LOG_BY(t->request));
-    store_schedule(t->gw->store, done, on_recorded, t);
+    store_schedule(t->gw->store, &done, on_recorded, t);
 }
 
 static void on_outcome(void *ctx, const struct outcome *outcome)
@@ -138,7 +140,7 @@ static void refuse_request(struct request *r, const struct store_reply *reply)
     if (reply->answer == STORE_EXISTS) {
         fault_set(&why, ERR_WRONG_STATE,
                   "the schedule has overlap=skip, and its job %s has not ended; wait for that job, or cancel it",
-                  reply->record->id);
+                  reply->last_id);
         request_fail_why(r, &why);
     } else if (reply->answer == STORE_HELD) {
         request_fail(r, ERR_WRONG_STATE, "the schedule has overlap=skip, and a job is being submitted; wait for it");
@@ -168,7 +170,8 @@ static void on_begun(void *ctx, const struct store_reply *reply)
 static void turn_begin(struct turn *t)
 {
     if (schedule_skips_overlap(t->schedule))
-        store_schedule(t->gw->store, (const char *const[]){"begin", t->id, t->key, NULL}, on_begun, t);
+        store_schedule(t->gw->store, &(struct store_schedule){.verb = "begin", .id = t->id, .turn = t->key}, on_begun,
+                       t);
     else
         submit_turn(t);
 }
@@ -247,12 +250,11 @@ static void advance(struct gateway *gw, const struct store_item *item)
 {
     struct turn *t = turn_new(gw, item, &(struct fault){0});
     int64_t      next_ms = t->schedule ? schedule_next(t->schedule, store_clock_now(&gw->clock)) : -1;
-    char         was[MS_BYTES], due[MS_BYTES];
 
-    snprintf(was, sizeof was, "%lld", (long long)t->due_ms);
-    snprintf(due, sizeof due, "%lld", (long long)next_ms);
     if (next_ms >= 0 && next_ms < t->due_ms)
-        store_schedule(gw->store, (const char *const[]){"advance", t->id, was, due, NULL}, NULL, NULL);
+        store_schedule(gw->store,
+                       &(struct store_schedule){.verb = "advance", .id = t->id, .was_ms = t->due_ms, .due_ms = next_ms},
+                       NULL, NULL);
     turn_free(t);
 }
 
@@ -278,9 +280,9 @@ static void on_timer(void *ctx)
     s->ticker.is_busy = true;
     if (llabs(offset_ms - s->offset_ms) > STEP_MS) {
         s->offset_ms = offset_ms;
-        store_schedule(s->gw->store, (const char *const[]){"list", NULL}, on_listed, s);
+        store_schedule(s->gw->store, &(struct store_schedule){.verb = "list"}, on_listed, s);
     } else {
-        store_schedule(s->gw->store, (const char *const[]){"take", BATCH, NULL}, on_reserved, s);
+        store_schedule(s->gw->store, &(struct store_schedule){.verb = "take", .count = BATCH}, on_reserved, s);
     }
 }
 

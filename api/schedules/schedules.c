@@ -18,7 +18,6 @@
 #include "common/textfile.h"
 
 #define BODY_MAX_BYTES (1 << 20)
-#define MS_BYTES 24
 
 static void put_item(const struct request *r, const struct store_item *item, struct buf *out)
 {
@@ -162,15 +161,19 @@ static void on_quota(void *ctx, const struct denial *denial)
 {
     struct request    *r = ctx;
     const struct post *p = request_state(r);
-    char               due[MS_BYTES];
 
     if (denial) {
         quota_refuse(r, denial);
         return;
     }
-    snprintf(due, sizeof due, "%lld", (long long)schedule_next(p->schedule, now_ms(r)));
     store_schedule(store_held_until_sent(request_gateway(r)->store),
-                   (const char *const[]){"make", p->id, p->text.data, sender_of(r), due, p->key, p->needs, NULL},
+                   &(struct store_schedule){.verb = "make",
+                                            .id = p->id,
+                                            .text = p->text.data,
+                                            .sender = sender_of(r),
+                                            .idem = p->key,
+                                            .needs = p->needs,
+                                            .due_ms = schedule_next(p->schedule, now_ms(r))},
                    on_created, r);
 }
 
@@ -234,8 +237,10 @@ static void post_end(struct request *r)
     if (read_post(r, p, &why) || store_check_safe(request_gateway(r)->store, &why))
         request_fail_why(r, &why);
     else if (*p->key)
-        store_schedule(store_held(request_gateway(r)->store),
-                       (const char *const[]){"find", p->key, p->text.data, sender_of(r), NULL}, on_found, r);
+        store_schedule(
+            store_held(request_gateway(r)->store),
+            &(struct store_schedule){.verb = "find", .text = p->text.data, .sender = sender_of(r), .idem = p->key},
+            on_found, r);
     else
         check_new(r);
 }
@@ -279,7 +284,7 @@ static void list_end(struct request *r)
     if (query_only(r, &why))
         request_fail_why(r, &why);
     else
-        store_schedule(store_held(request_gateway(r)->store), (const char *const[]){"list", NULL}, on_listed, r);
+        store_schedule(store_held(request_gateway(r)->store), &(struct store_schedule){.verb = "list"}, on_listed, r);
 }
 
 /* Runs a verb of schedule.lua on the schedule in the path. */
@@ -295,7 +300,7 @@ static void call_store(struct request *r, const char *verb, store_fn *fn)
         request_fail(r, ERR_NOT_FOUND, "the path names no schedule: an id is a UUID");
     else
         store_schedule(strcmp(verb, "forget") != 0 ? store_held(store) : store_held_until_sent(store),
-                       (const char *const[]){verb, id, NULL}, fn, r);
+                       &(struct store_schedule){.verb = verb, .id = id}, fn, r);
 }
 
 static void resume(void *ctx, const struct store_reply *reply)
@@ -304,7 +309,6 @@ static void resume(void *ctx, const struct store_reply *reply)
     struct schedule *s = NULL;
     json_t          *fields;
     struct fault     why;
-    char             due[MS_BYTES];
 
     if (!check_reply(r, reply))
         return;
@@ -312,9 +316,10 @@ static void resume(void *ctx, const struct store_reply *reply)
     if (schedule_load(fields, &s, &why)) {
         request_fail_why(r, &why);
     } else {
-        snprintf(due, sizeof due, "%lld", (long long)schedule_next(s, now_ms(r)));
-        store_schedule(store_held(request_gateway(r)->store),
-                       (const char *const[]){"resume", request_segment(r), due, NULL}, on_changed, r);
+        store_schedule(
+            store_held(request_gateway(r)->store),
+            &(struct store_schedule){.verb = "resume", .id = request_segment(r), .due_ms = schedule_next(s, now_ms(r))},
+            on_changed, r);
     }
     json_decref(fields);
     schedule_free(s);

@@ -272,8 +272,8 @@ void commit_record(struct submit *s)
     const char *after = m->options[JOB_OPTION_after];
 
     if (s->is_check) {
-        store_schedule(store_held(s->gw->store), (const char *const[]){"check", m->group, after ? after : "", NULL},
-                       on_checked, s);
+        store_schedule(store_held(s->gw->store),
+                       &(struct store_schedule){.verb = "check", .group = m->group, .after = after}, on_checked, s);
         return;
     }
     if (is_abandoned(s)) {

@@ -139,9 +139,5 @@ void store_count_dead(struct store *s) { call_run(call_new(s, SCRIPT_count_dead,
 
 void store_readers(struct store *s, const char *const *kinds, int count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_readers, fn, ctx);
-
-    for (int i = 0; i < count; i++)
-        call_text(c, kinds[i]);
-    call_run(c);
+    CALL(s, readers, fn, ctx, ARG_LIST("kinds", kinds, count, pack_text));
 }

@@ -254,11 +254,8 @@ void store_replay(struct store *s, const struct msg *m, store_fn *fn, void *ctx)
 
 void store_pull(struct store *s, const char *kind, int64_t top, const char *idempotency, store_fn *fn, void *ctx)
 {
-    struct call *c = call_about(s, SCRIPT_pull, kind, fn, ctx);
-
-    call_int(c, top);
-    call_text(c, idempotency);
-    call_run(c);
+    CALL(s, pull, fn, ctx, ARG_TEXT("kind", kind), ARG_INT("top", top), ARG_TEXT("idem", idempotency),
+         ARG_INT("retention", s->config.retention_ms)); /* for its replay */
 }
 
 void store_overdue(struct store *s, const char *leader, store_fn *fn, void *ctx)
@@ -298,22 +295,13 @@ int store_percent_needed(const struct store *s)
 
 void store_check_pools(struct store *s, const char *const *queues, int count, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_pools, fn, ctx);
-
-    for (int i = 0; i < count; i++)
-        call_text(c, queues[i]);
-    call_run(c);
+    CALL(s, pools, fn, ctx, ARG_LIST("queues", queues, count, pack_text));
 }
 
 void store_task_step(struct store *s, const char *id, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_tasks, fn, ctx);
-
-    call_int(c, s->config.retention_ms);
-    call_int(c, s->config.kept_max);
-    call_text(c, id);
-    call_int(c, s->config.inline_max);
-    call_run(c);
+    CALL(s, tasks, fn, ctx, ARG_INT("retention", s->config.retention_ms), ARG_INT("kept_max", s->config.kept_max),
+         ARG_TEXT("task", id), ARG_INT("inline_max", s->config.inline_max));
 }
 
 void store_blobs_age(struct store *s, int64_t grace_ms, store_fn *fn, void *ctx)
@@ -396,11 +384,8 @@ void store_pool_stats(struct store *s, enum stats_detail detail, const char *poo
 {
     static const char *const words[] = {
         [STATS_NO_WORKERS] = "none", [STATS_PROFILES] = "profiles", [STATS_BEATS] = "beats"};
-    struct call *c = call_new(s, SCRIPT_stats, fn, ctx);
 
-    call_text(c, words[detail]);
-    call_text(c, pools);
-    call_run(c);
+    CALL(s, stats, fn, ctx, ARG_TEXT("detail", words[detail]), ARG_TEXT("pools", pools));
 }
 
 void store_demand(struct store *s, int64_t horizon_s, const char *kinds, store_fn *fn, void *ctx)

@@ -2,70 +2,47 @@
 /* calls_lanes.c - store calls that assign lanes and report their use (lanes.lua). */
 #include "common/store/internal.h"
 
-static struct call *lanes_call(struct store *s, const char *what, store_fn *fn, void *ctx)
-{
-    struct call *c = call_new(s, SCRIPT_lanes, fn, ctx);
-
-    call_text(c, what);
-    return c;
-}
-
 void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx)
 {
-    struct call *c = lanes_call(s, "pick", fn, ctx);
-
-    call_text(c, pick->kind);
-    call_text(c, pick->sender);
-    call_text(c, pick->priority);
-    call_int(c, pick->weight);
-    call_int(c, pick->is_admin);
-    call_int(c, pick->small_us);
-    call_int(c, pick->coming);
-    call_int(c, pick->unconfirmed);
-    call_run(c);
+    CALL(s, lanes, fn, ctx, ARG_TEXT("verb", "pick"), ARG_TEXT("kind", pick->kind), ARG_TEXT("owner", pick->sender),
+         ARG_TEXT("priority", pick->priority), ARG_INT("weight", pick->weight), ARG_INT("admin", pick->is_admin),
+         ARG_INT("small_us", pick->small_us), ARG_INT("coming", pick->coming),
+         ARG_INT("unconfirmed", pick->unconfirmed));
 }
 
-void store_lanes_poll(struct store *s, const char *const *kinds, const int *durable, const uint32_t *waiting, int count,
-                      store_fn *fn, void *ctx)
+static void pack_queue(struct buf *out, const void *item)
 {
-    struct call *c = lanes_call(s, "look", fn, ctx);
+    const struct store_queue *q = item;
 
-    for (int i = 0; i < count; i++) {
-        call_text(c, kinds[i]);
-        call_int(c, durable[i]);
-        call_int(c, waiting[i]);
-    }
-    call_run(c);
+    pack_map(out, ARGS(ARG_TEXT("kind", q->kind), ARG_INT("durable", q->durable), ARG_INT("waiting", q->waiting)));
+}
+
+void store_lanes_poll(struct store *s, const struct store_queue *queues, int count, store_fn *fn, void *ctx)
+{
+    CALL(s, lanes, fn, ctx, ARG_TEXT("verb", "poll"), ARG_LIST("queues", queues, count, pack_queue));
 }
 
 void store_takeover_lane(struct store *s, const char *kind, store_fn *fn, void *ctx)
 {
-    struct call *c = lanes_call(s, "takeover", fn, ctx);
-
-    call_text(c, kind);
-    call_run(c);
+    CALL(s, lanes, fn, ctx, ARG_TEXT("verb", "takeover"), ARG_TEXT("kind", kind));
 }
 
 void store_slot_limits(struct store *s, const char *limits)
 {
-    struct call *c = lanes_call(s, "limits", NULL, NULL);
+    CALL(s, lanes, NULL, NULL, ARG_TEXT("verb", "limits"), ARG_TEXT("json", limits));
+}
 
-    call_text(c, limits);
-    call_run(c);
+static void pack_lane(struct buf *out, const void *item)
+{
+    const struct store_lane *l = item;
+
+    pack_map(out, ARGS(ARG_TEXT("kind", l->kind), ARG_INT("lane", l->lane), ARG_INT("ms", l->ms),
+                       ARG_INT("waiting", l->waiting)));
 }
 
 void store_lanes_report(struct store *s, const char *worker, int slots, const struct store_lane *lanes, size_t count,
                         store_fn *fn, void *ctx)
 {
-    struct call *c = lanes_call(s, "told", fn, ctx);
-
-    call_text(c, worker);
-    call_int(c, slots);
-    for (size_t i = 0; i < count; i++) {
-        call_text(c, lanes[i].kind);
-        call_int(c, lanes[i].lane);
-        call_int(c, lanes[i].ms);
-        call_int(c, lanes[i].waiting);
-    }
-    call_run(c);
+    CALL(s, lanes, fn, ctx, ARG_TEXT("verb", "report"), ARG_TEXT("worker", worker), ARG_INT("slots", slots),
+         ARG_LIST("lanes", lanes, count, pack_lane));
 }

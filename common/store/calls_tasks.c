@@ -47,18 +47,14 @@ void store_reuse(struct store *s, const char *key, const char *etag, store_fn *f
     CALL(s, reuse, fn, ctx, ARG_TEXT("key", key), ARG_TEXT("etag", etag));
 }
 
-static void call_words(struct store *s, enum script script, const char *const words[], store_fn *fn, void *ctx)
+void store_schedule(struct store *s, const struct store_schedule *call, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, script, fn, ctx);
-
-    for (size_t i = 0; words[i]; i++)
-        call_text(c, words[i]);
-    call_run(c);
-}
-
-void store_schedule(struct store *s, const char *const words[], store_fn *fn, void *ctx)
-{
-    call_words(s, SCRIPT_schedule, words, fn, ctx);
+    CALL(s, schedule, fn, ctx, ARG_TEXT("verb", call->verb), ARG_TEXT("id", call->id), ARG_TEXT("text", call->text),
+         ARG_TEXT("sender", call->sender), ARG_TEXT("idem", call->idem), ARG_TEXT("needs", call->needs),
+         ARG_TEXT("turn", call->turn), ARG_TEXT("job", call->job), ARG_TEXT("note", call->note),
+         ARG_TEXT("fields", call->fields), ARG_TEXT("group", call->group), ARG_TEXT("after", call->after),
+         ARG_INT_IF(call->was_ms, "was", call->was_ms), ARG_INT_IF(call->due_ms >= 0, "due", call->due_ms),
+         ARG_INT("since", call->since), ARG_INT("count", call->count));
 }
 
 void store_objects(struct store *s, const struct store_objects *call, store_fn *fn, void *ctx)
@@ -69,7 +65,8 @@ void store_objects(struct store *s, const struct store_objects *call, store_fn *
          ARG_TEXT("digest", call->digest));
 }
 
-void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx)
+void store_join(struct store *s, const struct store_join *call, store_fn *fn, void *ctx)
 {
-    call_words(s, SCRIPT_join, words, fn, ctx);
+    CALL(s, join, fn, ctx, ARG_TEXT("verb", call->verb), ARG_TEXT("id", call->id), ARG_TEXT("cursor", call->cursor),
+         ARG_TEXT("blob", call->blob), ARG_INT("size", call->size), ARG_TEXT("reason", call->reason));
 }

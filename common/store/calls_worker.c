@@ -427,15 +427,8 @@ void store_offer(struct store *s, const char *worker, const char *offer, store_f
 void store_beat(struct store *s, const char *worker, const char *json, const char *samples, const char *slots,
                 const char *profile, int busy, store_fn *fn, void *ctx)
 {
-    struct call *c = call_new(s, SCRIPT_beat, fn, ctx);
-
-    call_text(c, worker);
-    call_text(c, json);
-    call_text(c, samples);
-    call_text(c, slots);
-    call_text(c, profile);
-    call_int(c, busy);
-    call_run(c);
+    CALL(s, beat, fn, ctx, ARG_TEXT("name", worker), ARG_TEXT("json", json), ARG_TEXT("samples", samples),
+         ARG_TEXT("slots", slots), ARG_TEXT("profile", profile), ARG_INT("busy", busy));
 }
 
 void store_idle_slots(struct store *s, const char *kind, store_fn *fn, void *ctx)

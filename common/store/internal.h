@@ -191,9 +191,10 @@ struct argument {
 #define ARG_LIST(key, items, count, pack) {(key), ARGUMENT_LIST, (items), (int64_t)(count), sizeof *(items), (pack)}
 #define ARGS(...) ((const struct argument[]){__VA_ARGS__, {.name = NULL}})
 
-/* For the items of a list: an array of char, a pointer to char, and the members of a struct. */
+/* For the items of a list: an array of char, a pointer to char, a struct store_item, and the members of another. */
 void pack_chars(struct buf *out, const void *chars);
 void pack_text(struct buf *out, const void *pointer);
+void pack_store_item(struct buf *out, const void *store_item);
 void pack_map(struct buf *out, const struct argument *arguments);
 
 /* A new call. The text `id`, if it has one, is its subject; `verb` is noted for wait.c. */
@@ -376,7 +377,7 @@ void boot_login(redisAsyncContext *ac, const struct redis_url *url, redisCallbac
 
 enum phase {
     PHASE_AWAY,   /* no connection, or logging in for the first time: calls answer DOWN */
-    PHASE_BOOT,   /* was up, met a new epoch: calls wait */
+    PHASE_BOOT,   /* was up, and met a new epoch or is about to be given up: calls wait */
     PHASE_REPLAY, /* the ring is under way: calls wait */
     PHASE_UP,
     PHASE_CLOSED,

@@ -286,8 +286,6 @@ static bool read_placed(const redisReply *r, struct reply_parts *out)
     return copy_text(r, 1, out->reply.placing.placed, sizeof out->reply.placing.placed);
 }
 
-static bool read_pairs(const redisReply *r, struct reply_parts *out) { return read_items(r, 1, out); }
-
 static bool read_replayed(const redisReply *r, struct reply_parts *out)
 {
     if (out->reply.answer != STORE_OK)
@@ -311,33 +309,12 @@ static bool read_bundle(const redisReply *r, struct reply_parts *out)
     return out->reply.fence > 0 && read_text(r, 1, &out->reply);
 }
 
-static bool read_readers(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.now_ms = integer_at(r, 2);
-    return out->reply.now_ms > 0 && read_text(r, 1, &out->reply);
-}
-
-static bool read_beat(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.workers = integer_at(r, 1);
-    out->reply.is_drained = integer_at(r, 3) == 1;
-    out->reply.now_ms = integer_at(r, 4);
-    return out->reply.workers >= 0 && read_text(r, 2, &out->reply);
-}
-
 static bool read_advice(const redisReply *r, struct reply_parts *out)
 {
     out->reply.wait_ms = integer_at(r, 1);
     out->reply.advice = (int)integer_at(r, 2);
     out->reply.detail = text_at(r, 3);
     return out->reply.wait_ms >= 0 && out->reply.advice >= 0;
-}
-
-static bool read_task(const redisReply *r, struct reply_parts *out)
-{
-    out->reply.last_id = text_at(r, 2);
-    out->reply.has_more = integer_at(r, 1) == 1;
-    return out->reply.last_id != NULL;
 }
 
 static bool read_has_more(const redisReply *r, struct reply_parts *out)
@@ -590,7 +567,10 @@ static const struct field reply_fields[] = {
     OF_REPLY(last_id),
     OF_REPLY(has_forgotten),
     OF_REPLY(has_no_output),
+    OF_REPLY(is_drained),
+    OF_REPLY(is_repeatable),
     OF_REPLY(must_wait),
+    OF_REPLY(workers),
     OF_REPLY(wait_ms),
     OF_REPLY(now_ms),
     OF_REPLY(paused_ms),

@@ -26,6 +26,15 @@ void pack_chars(struct buf *out, const void *chars) { pack_bytes(out, chars, str
 
 void pack_text(struct buf *out, const void *pointer) { pack_chars(out, *(const char *const *)pointer); }
 
+void pack_store_item(struct buf *out, const void *store_item)
+{
+    const struct store_item *item = store_item;
+
+    pack_head(out, PACKED_ARRAY, 2);
+    pack_chars(out, item->id);
+    pack_bytes(out, item->data, item->len);
+}
+
 static void pack_value(struct buf *out, const struct argument *a)
 {
     char digits[INT_TEXT_BYTES];

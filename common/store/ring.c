@@ -302,16 +302,15 @@ static void keep_bulk(struct store *s, const struct call *c, const struct reply_
 static void keep_pull(struct store *s, const struct call *c, const struct reply_parts *parts)
 {
     struct call *replay;
+    struct buf   answer = {0};
 
     if (!parts->reply.item_count)
         return;
     replay = call_again(s, c);
     replay->script = SCRIPT_pulled;
-    call_int(replay, s->config.retention_ms);
-    for (size_t i = 0; i < parts->reply.item_count; i++) {
-        call_text(replay, parts->reply.items[i].id);
-        call_bytes(replay, parts->reply.items[i].data, parts->reply.items[i].len);
-    }
+    pack_map(&answer, ARGS(ARG_LIST("items", parts->reply.items, parts->reply.item_count, pack_store_item)));
+    call_body(replay, "answer", answer.data, answer.len);
+    buf_free(&answer);
     add(s, replay, KNOWN_NONE);
     call_free(replay);
 }

@@ -122,6 +122,7 @@ struct store_reply {
     bool        has_forgotten;   /* group_results: ends that followed the given position are no longer kept */
     bool        must_wait;       /* group_order: the next members are not known yet */
     bool        has_no_output;   /* output_read: the job's worker sends no output */
+    bool        is_repeatable;   /* pull: the same call gets the same items */
     int64_t     now_ms;          /* the store's clock */
     int64_t     paused_ms;       /* since when the kind is paused; 0: it is not */
     int64_t     workers, idle_slots;

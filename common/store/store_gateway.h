@@ -56,11 +56,14 @@ struct store_pick {
 };
 void store_lane_pick(struct store *s, const struct store_pick *pick, store_fn *fn, void *ctx);
 
-/* By kind, durable: the highest lane that the broker surely has on disk; waiting: bit mask of the lanes with messages.
- * Answers OK with data, three numbers for each kind: the highest lane ever used, the highest durable one, and 1 if a
- * worker serves more than lane 0. */
-void store_lanes_poll(struct store *s, const char *const *kinds, const int *durable, const uint32_t *waiting, int count,
-                      store_fn *fn, void *ctx);
+/* Answers OK with data, three numbers for each queue: the highest lane ever used, the highest durable one, and 1 if it
+ * has a worker. */
+struct store_queue {
+    const char *kind;
+    int         durable; /* the highest lane that the broker surely has on disk */
+    uint32_t    waiting; /* bit mask of the lanes with messages */
+};
+void store_lanes_poll(struct store *s, const struct store_queue *queues, int count, store_fn *fn, void *ctx);
 
 /* Replaces all slot limits. limits: a JSON object, sender -> slots. */
 void store_slot_limits(struct store *s, const char *limits);
@@ -201,8 +204,12 @@ enum store_members { STORE_LIVE, STORE_ENDS };
 void store_group_states(struct store *s, const char *id, enum store_members part, const char *cursor, int count,
                         store_fn *fn, void *ctx);
 
-/* words: a verb of join.lua and its arguments, ended by NULL. Answers OK with items. */
-void store_join(struct store *s, const char *const words[], store_fn *fn, void *ctx);
+/* A verb of join.lua and its arguments; the others are zero. */
+struct store_join {
+    const char *verb, *id, *cursor, *blob, *reason;
+    int64_t     size;
+};
+void store_join(struct store *s, const struct store_join *call, store_fn *fn, void *ctx);
 
 /* A verb of objects.lua and its arguments; the others are NULL. Answers OK, with items for some verbs; STALE, GONE. */
 struct store_objects {
@@ -224,9 +231,14 @@ void store_callback_done(struct store *s, const char *key, const char *mark, int
  * paused. */
 void store_callback_pause(struct store *s, const char *receiver, int64_t pause_ms, store_fn *fn, void *ctx);
 
-/* words: a verb of schedule.lua and its arguments, ended by NULL. Answers OK with items (id, JSON of its fields); GONE,
+/* A verb of schedule.lua and its arguments; the others are zero. Answers OK with items (id, JSON of its fields); GONE,
  * FULL. */
-void store_schedule(struct store *s, const char *const words[], store_fn *fn, void *ctx);
+struct store_schedule {
+    const char *verb, *id, *text, *sender, *idem, *needs, *turn, *job, *note, *fields, *group, *after;
+    int64_t     was_ms, due_ms; /* due_ms -1: never */
+    int64_t     since, count;
+};
+void store_schedule(struct store *s, const struct store_schedule *call, store_fn *fn, void *ctx);
 
 /* ---- the fleet ---- */
 

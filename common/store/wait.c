@@ -20,13 +20,7 @@
 
 /* ---- the wait rules of scripts.def ---- */
 
-static bool has_verb(const struct call *c, const char *verb)
-{
-    char   first[32];
-    size_t len = (size_t)snprintf(first, sizeof first, "$%zu\r\n%s\r\n", strlen(verb), verb);
-
-    return c->bytes.len - CALL_HEAD >= len && memcmp(c->bytes.data + CALL_HEAD, first, len) == 0;
-}
+static bool has_verb(const struct call *c, const char *verb) { return strcmp(c->verb, verb) == 0; }
 
 static enum wait_need wait_always(const struct call *c, const struct store_reply *reply)
 {
@@ -49,21 +43,18 @@ static enum wait_need wait_if_items(const struct call *c, const struct store_rep
     return reply->item_count ? WAIT_REQUIRED : WAIT_NONE;
 }
 
-/* Without an Idempotency-Key, which is the last argument, no later pull returns these results. To drop the answer would
- * then be worse than to risk that they come twice. */
-static enum wait_need wait_pull(const struct call *c, const struct store_reply *reply)
+/* Without an Idempotency-Key, no later pull returns these results. To drop the answer would then be worse than to risk
+ * that they come twice. */
+static enum wait_need wait_pull(const struct call *, const struct store_reply *reply)
 {
-    static const char no_key[] = "$0\r\n\r\n";
-    size_t            len = sizeof no_key - 1;
-
     if (!reply->item_count)
         return WAIT_NONE;
-    return memcmp(c->bytes.data + c->bytes.len - len, no_key, len) == 0 ? WAIT_PREFERRED : WAIT_REQUIRED;
+    return reply->is_repeatable ? WAIT_REQUIRED : WAIT_PREFERRED;
 }
 
 static enum wait_need wait_objects(const struct call *c, const struct store_reply *reply)
 {
-    return strcmp(c->verb, "broken") == 0 ? wait_if_items(c, reply) : WAIT_REQUIRED;
+    return has_verb(c, "broken") ? wait_if_items(c, reply) : WAIT_REQUIRED;
 }
 
 /* The gateways' own polls promise nothing. */
@@ -166,6 +157,23 @@ bool wait_is_forbidden(const char *error)
     return starts_with(error, "NOPERM") || (starts_with(error, "ERR ") && !strstr(error, "replica"));
 }
 
+static void on_drained(redisAsyncContext *, void *reply, void *data)
+{
+    if (reply)
+        store_lose(data, "no replica confirmed a write within 2.5 s; check the replicas and their network");
+}
+
+/* Redis now runs the calls that were queued behind the WAIT. A pull among them must not lose its answer. */
+static void lose_after_answers(struct store *s)
+{
+    if (!s->link)
+        return;
+    merge_flush(s);
+    s->phase = PHASE_BOOT; /* in which no call is sent */
+    store_expect(s);
+    redisAsyncCommand(link_context(s->link), on_drained, s, "INFO replication");
+}
+
 static void on_waited(redisAsyncContext *ac, void *reply, void *data)
 {
     struct store     *s = data;
@@ -179,7 +187,7 @@ static void on_waited(redisAsyncContext *ac, void *reply, void *data)
     if (is_error && !wait_is_forbidden(r->str)) {
         store_lose(s, r->str);
     } else if (!is_error && r->integer < 1) {
-        store_lose(s, "no replica confirmed a write within 2.5 s; check the replicas and their network");
+        lose_after_answers(s);
     } else if (s->link) { /* else the write before has failed */
         guard_on_wait(s, is_error);
         release(s, true);

@@ -90,7 +90,7 @@ def test_the_script_agrees_for_builtin_with_a_resident(server, monkeypatch, shap
     def both(entry):
         now, running = cluster.clock.now, cluster.crews["builtin"].running
         clear_state(records, now)
-        records.run("beat", pods.RESIDENT, profile, "", "[]", profile, 0)
+        records.beat(pods.RESIDENT, profile)
         for records.kind, gateway in cluster.gateways.items():
             own = {job: running[job] for job in running if job.kind == records.kind}
             write_state(records, gateway.demand, now, own, list(cluster.queues[records.kind].ready))

@@ -26,7 +26,7 @@ def migrate(store):
     calls = 0
     while store.r.exists("works"):
         store.r.zadd("works", {"migrate": 1})
-        assert store.call("tasks", DAY, 0)[2] == "migrate"
+        assert store.step()[1] == "migrate"
         calls += 1
     assert store.r.hmget("run_id", "step", "cursor") == [None, None]
     return calls
@@ -62,7 +62,7 @@ def test_schedules_hold_just_what_they_need_and_reach_the_backups(store):
     fence(store)
     migrate(store)
     assert [list(entries(store, f"blob:{blob}")) for blob in "abc"] == [["schedule:kept"], ["schedule:restored"], []]
-    assert store.call("schedule", "changes", 0)[3::2] == ["kept", "restored"]
+    assert store.schedule("changes", since=0).items[::2] == ["kept", "restored"]
     assert not store.r.exists("schedule:needs")
 
 
@@ -70,7 +70,7 @@ def test_a_scan_starts_over_in_another_process_of_redis(store):
     store.r.zadd("work:pulled", {f"expired-{number}": 2 for number in range(5000)})
     fence(store)
     while store.r.hget("run_id", "cursor") == b"0":
-        store.call("tasks", DAY, 0, "migrate")
+        store.step("migrate")
     store.r.hset("run_id", "id", "an earlier process")
     store.boot()
     assert store.r.hmget("run_id", "step", "cursor") == [b"5", b"0"]

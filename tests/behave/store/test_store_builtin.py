@@ -19,7 +19,7 @@ def records(server):  # noqa: F811
 
 def beat(records, name, **members):
     profile = json.dumps({"slots": 4, "kinds": BUILTIN, "in_pod": True} | members)
-    records.run("beat", name, profile, "", "[]", profile, 0)
+    records.beat(name, profile)
 
 
 def start_resident(records, **members):

@@ -13,7 +13,7 @@ def begin(store, operation, *replay):
 
 
 def finish(store, operation):
-    while store.call("tasks", DAY, 0, f"act:{operation}")[1]:
+    while store.step(f"act:{operation}")[0]:
         pass
     return store.bulk(operation)
 
@@ -40,5 +40,5 @@ def test_a_replay_does_not_restart_a_known_operation(store):
     assert finish(store, operation).items() >= ONE_DONE.items() and state(store, old) == "cancelled"
     job = make_pending(store)
     assert begin(store, operation, begun).items() >= ONE_DONE.items()
-    assert store.call("tasks", DAY, 0, f"act:{operation}") == ["ok", 0, f"act:{operation}"]
+    assert store.step(f"act:{operation}") == (False, f"act:{operation}")
     assert state(store, job) == "pending"

@@ -23,13 +23,13 @@ def set_last_beat(store, name, ms):
 
 def beat(store, name, slots, busy, **more):
     own = profile(slots, **more)
-    store.call("beat", name, json.dumps(own | {"id": name, "busy": busy}), "", "[]", json.dumps(own), busy)
+    store.beat_as(name, own, own | {"busy": busy}, busy)
     store.r.persist(f"worker:{name}")
     set_last_beat(store, name, NEVER)
 
 
 def summary(store):
-    return json.loads(store.call("stats", "profiles")[1])
+    return store.stats("profiles")
 
 
 def history(store):
@@ -47,7 +47,8 @@ def test_workers_are_counted_as_they_change_leave_and_die(store):
     assert summary(store)["workers"] == [profile(4, drained=True)] and history(store) == "1 4 1"
 
 
-@pytest.mark.parametrize("call", [("stats", "none"), ("stats", "profiles"),
+@pytest.mark.parametrize("call", [("stats", pack({"detail": "none", "pools": "{}"})),
+                                  ("stats", pack({"detail": "profiles", "pools": "{}"})),
                                   ("history_append", pack({"wants_text": True})),
                                   ("offer", pack({"worker": "w0", "offer": '{"entries":{},"kinds":{}}'}))],
                          ids=["none", "profiles", "history", "offer"])

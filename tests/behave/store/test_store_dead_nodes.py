@@ -22,7 +22,7 @@ class Cluster:
 
     def _beat(self):
         for name, profile in self._live.items():
-            self.records.run("beat", name, profile, "", "[]", profile, 0)
+            self.records.beat(name, profile)
 
     def added(self, after=0, **queue):
         """Polls each 30 s, as an autoscaler would, and returns the addition after so many seconds."""

@@ -27,8 +27,8 @@ def join(store, name, disks, entries=WORKING, **more):
     """The worker stays alive, however slow the test is."""
     profile = {"slots": 4, "kinds": ["run", "hash"], **more}
     broken = {disk: "error" in disks.get(disk, {}) for disk in ("tmp", "blobs")}
-    store.call("beat", name, json.dumps(profile | {"id": name, "host": name, "lacks": [], "disks": disks}), "", "[]",
-               json.dumps(profile | ({"broken": broken} if any(broken.values()) else {})), 0)
+    store.beat_as(name, profile | ({"broken": broken} if any(broken.values()) else {}),
+                  profile | {"host": name, "lacks": [], "disks": disks})
     store.ask("offer", worker=name, offer=json.dumps(offer(entries)))
     store.r.persist(f"worker:{name}")
     for key in "workers", "work:census:seen", *store.r.keys("work:offer:*"):

@@ -161,7 +161,7 @@ def test_replayed_pull__lets_its_results_go_too(store):
     store.pull()
     store.roll_back(before)
     store.new_epoch()
-    store.call("pulled", KIND, 10, "", DAY, job.id, RESULT)
+    store.replay_pull(job, RESULT)
     pass_time(store)
     assert store.reclaim_memory() and not store.state(job)
     assert store.claim(job) == "gone", "a message that is left must not run it again"

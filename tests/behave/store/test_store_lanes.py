@@ -15,20 +15,19 @@ class Lanes:
 
     def report(self, *lanes, worker="w1", slots=SLOTS):
         """A worker's report of (lane, ms, waiting) tuples. Returns {lane: slot time spent}."""
-        arguments = [part for lane, ms, waiting in lanes or [(0, 0, -1)] for part in (KIND, lane, ms, waiting)]
-        word, text = self.store.call("lanes", "told", worker, slots, *arguments)
-        assert word == "ok"
+        rows = [{"kind": KIND, "lane": lane, "ms": ms, "waiting": waiting} for lane, ms, waiting in lanes or [(0, 0, -1)]]
+        text = self.store.ask("lanes", verb="report", worker=worker, slots=slots, lanes=rows).data
         self.rows = {int(words[1]): words for words in map(str.split, text.splitlines())}
         assert {words[0] for words in self.rows.values()} <= {KIND}
         return {lane: float(words[3]) for lane, words in self.rows.items()}
 
     def pick(self, sender, weight=1, small=0, priority="normal", admin=0, coming=0, unconfirmed=0):
-        word, text = self.store.call("lanes", "pick", KIND, sender, priority, weight, admin, small, coming, unconfirmed)
-        assert word == "ok"
+        text = self.store.ask("lanes", verb="pick", kind=KIND, owner=sender, priority=priority, weight=weight,
+                              admin=admin, small_us=small, coming=coming, unconfirmed=unconfirmed).data
         return int(text.split()[0])
 
     def poll(self, durable=0, waiting=0):
-        return self.store.call("lanes", "look", KIND, durable, waiting)[1]
+        return self.store.ask("lanes", verb="poll", queues=[{"kind": KIND, "durable": durable, "waiting": waiting}]).data
 
 
 @pytest.fixture
@@ -176,7 +175,7 @@ def test_a_worker_may_use_what_other_workers_leave_of_a_slot_limit(lanes, store)
         return int(lanes.rows[1][7])
 
     lanes.report()
-    store.call("lanes", "limits", '{"ann": 3}')
+    store.ask("lanes", verb="limits", json='{"ann": 3}')
     assert lanes.pick("ann") == 1
     first, second = make_pending(store), make_pending(store)
     for job in first, second:
@@ -202,7 +201,7 @@ class Limited:
     def __init__(self, lanes, limit):
         self.lanes, self.store = lanes, lanes.store
         lanes.report()
-        self.store.call("lanes", "limits", f'{{"ann": {limit}}}')
+        self.store.ask("lanes", verb="limits", json=f'{{"ann": {limit}}}')
         assert lanes.pick("ann") == 1
 
     def job(self):

@@ -181,12 +181,11 @@ def take_over(store, *unlisted):
     store.boot(fence=1)
 
 
-def work(store, name=None):
+def work(store, name=""):
     """All steps of a work; returns its name."""
     has_more = 1
     while has_more:
-        word, has_more, name = store.call("tasks", DAY, 0, *([name] if name else []))
-        assert word == "ok"
+        has_more, name = store.step(name)
     return name
 
 
@@ -206,8 +205,8 @@ def test_the_index_is_made_in_steps_and_not_believed_meanwhile(store):
     failed = everything(store, state="failed", limit=1000, chunk=1000)
     take_over(store)
     while store.r.exists("works"):
-        assert store.call("tasks", DAY, 0)[2] == "migrate"
-        assert store.call("tasks", DAY, 0) == ["ok", 0, ""], "another gateway leaves it alone"
+        assert store.step()[1] == "migrate"
+        assert store.step() == (False, ""), "another gateway leaves it alone"
         assert everything(store, state="failed", limit=1000, chunk=1000) == failed and len(failed) == 1500
         store.r.zadd("works", {"migrate": 1}, xx=True)  # and goes on when the first one has died
     assert store.r.zcard(f"listed:{KIND}") == 1500
@@ -287,7 +286,7 @@ def test_jobs_fail_after_their_deadline_though_no_worker_meets_them(store):
     for job in (retrying, running, done):
         store.r.hset(f"job:{job.id}", "deadline", 1)
         store.r.zadd("deadlines", {job.id: 1})
-    assert store.call("tasks", DAY, 0) == ["ok", 1, "expire"] and work(store, "expire") == "expire"
+    assert store.step() == (True, "expire") and work(store, "expire") == "expire"
     for job in (young, retrying, *late):
         record = store.record(job)
         assert (record["state"], record["code"], record["input"]) == ("failed", "expired", "0")

@@ -39,7 +39,7 @@ def input_of(store, job):
 def forget_completed(store):
     operation = str(uuid.uuid4())
     store.begin_bulk(operation, "forget", {"state": "completed"})
-    while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
+    while store.step(f"act:{operation}", KEPT_MAX)[0]:
         pass
     bulk = store.bulk(operation)
     return [bulk["jobs"], bulk["refused"]]

@@ -26,7 +26,7 @@ MESSAGES = "claim", "due", "bundle", "unbundled"
 def forget(store):
     operation = str(uuid.uuid4())
     store.begin_bulk(operation, "forget", {"kind": KIND})
-    while store.call("tasks", DAY, 0, f"act:{operation}")[1]:
+    while store.step(f"act:{operation}")[0]:
         pass
 
 

@@ -40,7 +40,7 @@ def replace(store, operation, *replay, environments=("",), **change):
     change = {"act": operation, "environments": dict.fromkeys(environments, True),
               **(change or {"program": NEW, "blob": "new-blob", "sender": ""})}  # as release 0.3.0 stores it
     begun = store.begin_bulk(operation, "replace", {"kind": "run", "change": change}, *replay)["begun_ms"]
-    while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
+    while store.step(f"act:{operation}", KEPT_MAX)[0]:
         pass
     bulk = store.bulk(operation)
     return bulk["jobs"], bulk["refused"], begun

@@ -85,7 +85,7 @@ def test_retained_job__can_still_be_deleted(store):
     job = complete(store, make_pending(store, group=group))
     operation = str(uuid.uuid4())
     store.begin_bulk(operation, "forget", {"group": group})
-    while store.call("tasks", DAY, KEPT_MAX, f"act:{operation}")[1]:
+    while store.step(f"act:{operation}", KEPT_MAX)[0]:
         pass
     assert days_left(store, f"job:{job.id}") == {0}
     assert not store.r.exists(f"out:{job.id}")

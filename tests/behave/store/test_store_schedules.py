@@ -223,7 +223,7 @@ def test_schedule_20_a_replayed_pull_stops_a_second_hand_out(store, pending, mar
     store.finish(lease)
     assert list(store.pull()) == [pending.id]
     store.lose_all()
-    replays = [lambda: store.call("pulled", KIND, 1, "", DAY, pending.id, "x"), lambda: store.finish(lease)]
+    replays = [lambda: store.replay_pull(pending, "x"), lambda: store.finish(lease)]
     for replay in replays if mark_first else reversed(replays):
         assert replay() == "ok"
     assert store.pull() == {}

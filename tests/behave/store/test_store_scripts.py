@@ -123,7 +123,7 @@ def test_accept_never_creates(store):
 
 def test_accept_makes_a_job_known_that_was_lost_with_its_worker(store):
     job, pulled = Job(store), Job(store)
-    store.call("pulled", KIND, 1, "", DAY, pulled.id, "x")
+    store.replay_pull(pulled, "x")
     for each in (job, pulled):
         assert store.call("accept", each.id, "1", each.born()) == "ok"
     assert store.state(job) == "pending" and store.ttl(f"job:{job.id}") == -1
@@ -729,8 +729,8 @@ def test_pull_waits_after_a_restart_until_all_have_said_what_they_had_handed_out
     store.finish(store.leased(job))
     store.run_id = "another-run"
     store.boot()
-    word, left = store.call("pull", KIND, 10, "")
-    assert word == "later" and 0 < left <= 7000
+    answer = store.ask("pull", kind=KIND, top=10, idem="")
+    assert answer == "later" and 0 < answer.wait_ms <= 7000
     store.r.delete("settling")  # as it goes by itself
     assert list(store.pull()) == [job.id]
 
@@ -755,7 +755,7 @@ def test_pull_with_a_key_repeats_its_batch(store):
 def test_a_replayed_pull_leaves_its_results_if_its_key_has_got_another_batch(store):
     assert store.pull(10, "key") == {}
     job = finished(store, b"a")
-    store.call("pulled", KIND, 10, "key", DAY, job.id, b"a")
+    store.replay_pull(job, b"a", "key")
     assert store.pull(10, "key") == {} and list(store.pull()) == [job.id]
 
 

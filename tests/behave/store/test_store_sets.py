@@ -294,10 +294,10 @@ def test_a_member_that_is_accepted_after_the_cancel_is_cancelled_without_a_claim
     if is_deleted:
         store.close_set(name, 100)
     assert store.ask("retry", id=retried.id) == "ok"
-    store.call("tasks", DAY, 0, f"cancel:{name}")
+    store.step(f"cancel:{name}")
     assert store.r.zscore("works", f"cancel:{name}") <= store.now() + 1000
     store.accept(late)
-    store.call("tasks", DAY, 0, f"cancel:{name}")
+    store.step(f"cancel:{name}")
     assert (store.state(late), store.state(retried)) == ("cancelled", "pending")
     assert store.r.zscore("works", f"cancel:{name}") is None
 
@@ -484,7 +484,7 @@ def test_of_a_member_that_has_expired_a_mark_is_no_record(store, name):
     assert list(store.pull()) == [job.id]
     store.r.delete(f"job:{job.id}")
     store.new_epoch()
-    assert store.call("pulled", KIND, 1, "", DAY, job.id, "x") == "ok"
+    assert store.replay_pull(job, "x") == "ok"
     assert store.ask("group_ends", id=name, retention=DAY, after=0, limit=10).records == [job.id, None]
     store.r.delete(f"job:{job.id}")
 
@@ -511,7 +511,7 @@ def test_a_set_is_stopped_once_by_its_failed_members(store):
     assert not store.view(name)["is_stopped"] and store.view(name)["state"] == "open"
     fail_for_good(store, jobs[1])
     assert store.view(name)["is_stopped"] and store.view(name)["state"] == "closed"
-    assert store.call("tasks", DAY, 0)[:2] == ["ok", 0]
+    assert not store.step()[0]
     assert counts(store, name) == {"failed": 2, "cancelled": 2} and store.view(name)["state"] == "ended"
     assert store.ask("retry", id=jobs[0].id) == "ok"  # a person may have it run all the same
     fail_for_good(store, jobs[0])
@@ -530,7 +530,7 @@ def test_members_that_are_retried_before_their_stopped_group_is_emptied_go_on(st
     store.r.zadd(f"set-live:{name}", {jobs[-1].id: store.now() + 1000})
     if is_deleted:  # by a gateway that dies after its first step
         store.close_set(name, 1)
-    assert [store.call("tasks", DAY, 0, f"cancel:{name}")[1] for _ in range(2)] == [1, 0]
+    assert [store.step(f"cancel:{name}")[0] for _ in range(2)] == [1, 0]
     assert counts(store, name) == ({"cancelled": 115} if is_deleted else {"pending": 110, "cancelled": 5})
     assert not store.r.exists(f"work:cancel:{name}")
 
@@ -540,9 +540,10 @@ def test_a_join_whose_gateway_is_silent_is_taken_by_another_and_counts_once(stor
     store.r.hset(f"job:{job.id}", mapping={"waits": "other", "result_of": "other"})
     for _ in range(2):
         store.r.zadd("joins", {job.id: store.now() - 1})
-        assert store.call("join", "take")[1] == job.id and store.call("join", "take") == "gone"
-    assert store.call("join", "done", job.id, "second", 5)[0] == "ok"
-    assert store.call("join", "done", job.id, "first", 5) == "gone" and store.record(job)["blobs"] == "second"
+        assert store.ask("join", verb="take").last_id == job.id and store.ask("join", verb="take") == "gone"
+    assert store.ask("join", verb="done", id=job.id, blob="second", size=5) == "ok"
+    assert store.ask("join", verb="done", id=job.id, blob="first", size=5) == "gone"
+    assert store.record(job)["blobs"] == "second"
 
 
 def test_a_member_from_a_gateway_whose_clock_is_late_is_not_missing_in_the_order(store):

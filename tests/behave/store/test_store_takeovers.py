@@ -88,4 +88,4 @@ def test_a_tile_and_a_visit_of_its_parent_are_awaited_too(store, group):
 
 
 def test_a_beat_gets_the_time(store):  # noqa: F811
-    assert store.now() <= store.beat("w1")[4] <= store.now()
+    assert store.now() <= store.beat("w1").now_ms <= store.now()

@@ -58,9 +58,12 @@ class Records:
     def history(self, name, seconds, runs=100):
         self.r.set(f"work:length:{name}", f"{runs} {runs} {runs * seconds}")
 
+    def beat(self, name, profile):
+        self.ask("beat", name=name, json=profile, samples="", slots="[]", profile=profile, busy=0)
+
     def worker(self, **beat):
         profile = json.dumps({"kinds": [KIND], "slots": 4, **beat})
-        self.run("beat", "w", profile, "", "[]", profile, 0)
+        self.beat("w", profile)
         self.r.persist("worker:w")
         for key in "workers", "work:census:seen":
             self.r.zadd(key, {"w": 2**50})

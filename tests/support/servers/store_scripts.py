@@ -292,21 +292,33 @@ class Store:
     def pull(self, top=10, idem=""):
         """Without the wait after a restart."""
         self.r.delete("settling")
-        word, *rest = self.call("pull", KIND, top, idem)
-        assert word == "ok"
-        return dict(zip(rest[::2], rest[1::2]))
+        return by_name(self.ask("pull", kind=KIND, top=top, idem=idem).items)
+
+    def replay_pull(self, job, result, idem=""):
+        return self.ask("pulled", kind=KIND, idem=idem, retention=DAY, answer=pack({"items": [[job.id, result]]}))
 
     def beat(self, name, slots=1, busy=0, samples="", **more):
-        return self.call("beat", name, json.dumps({"id": name, "slots": slots, "busy": busy, **more}), samples, "[]",
-                         json.dumps({"slots": slots}), busy)
+        return self.beat_as(name, {"slots": slots}, {"slots": slots, "busy": busy, **more}, busy, samples)
+
+    def beat_as(self, name, profile, own, busy=0, samples=""):
+        return self.ask("beat", name=name, json=json.dumps({"id": name, **own}), samples=samples, slots="[]",
+                        profile=json.dumps(profile), busy=busy)
+
+    def step(self, task="", kept_max=0):
+        """Returns whether there are more steps, and the task."""
+        answer = self.ask("tasks", retention=DAY, kept_max=kept_max, task=task, inline_max=1 << 18)
+        return hasattr(answer, "has_more"), answer.last_id
+
+    def schedule(self, verb, id=None, **more):
+        return self.ask("schedule", verb=verb, id=id, **{"text": "{}", "sender": "", "idem": "", "needs": "", **more})
 
     def admit(self, what, id, size, waiting_max=0):
         """For the sender ann, who may keep 1,000 bytes."""
         return self.ask("quota", verb="admit", sender="ann", waiting_max=waiting_max, bytes_max=1000, upload_ms=DAY,
                         needs=[{"what": what, "id": id, "idem": "", "bytes": size}])
 
-    def stats(self):
-        return json.loads(self.call("stats")[1])
+    def stats(self, detail="beats"):
+        return json.loads(self.ask("stats", detail=detail, pools="{}").data)
 
     def record(self, job):
         return {k.decode(): v.decode() for k, v in self.r.hgetall(f"job:{job.id}").items()}
@@ -520,5 +532,5 @@ def complete(store, job, result=LONG, is_blob=False):
 
 
 def run_tasks(store):
-    while store.call("tasks", DAY, KEPT_MAX)[2]:
+    while store.step(kept_max=KEPT_MAX)[1]:
         pass

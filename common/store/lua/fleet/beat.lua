@@ -1,14 +1,14 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- beat(epoch, name, json, samples, slots, profile, busy): a worker's heartbeat. samples: JSON [[name, bucket, n], ..].
+-- beat{name, json, samples, slots, profile, busy}: a worker's heartbeat. samples: JSON [[name, bucket, n], ..].
 -- slots: JSON, its running jobs.
 -- common/histogram.h has the names and buckets of samples. Several samples of one bucket add up.
 -- profile, busy: for census.lua.
--- Returns ok, the number of workers, the paused kinds (space-separated), 1 if the worker is drained, else 0, and the time.
+-- Returns ok{workers, is_drained, now_ms, data}: data has the paused kinds, with spaces between them.
 local now = string.format('%d', (clock()))
-local name, json, samples, slots, profile, busy = unpack(ARGV, 2)
-call('SET', 'worker:' .. name, json, 'PX', BEAT_MS)
-call('SET', 'slots:' .. name, slots, 'PX', BEAT_MS)
+local name, profile, busy = request.name, request.profile, request.busy
+call('SET', 'worker:' .. name, request.json, 'PX', BEAT_MS)
+call('SET', 'slots:' .. name, request.slots, 'PX', BEAT_MS)
 if now - (call('ZSCORE', 'workers', name) or now) > BEAT_MS then
     call('SET', 'work:returned', now, 'PX', '60000')
 end
@@ -37,7 +37,7 @@ local function update_pace(queue, bucket, n)
     end
 end
 
-for _, s in ipairs(samples ~= '' and cjson.decode(samples) or {}) do
+for _, s in ipairs(request.samples ~= '' and cjson.decode(request.samples) or {}) do
     if s[2] == 'shared' then -- [kind, 'shared', seconds]: the part of the next samples that used no slot of its own
         call('HINCRBYFLOAT', 'pace', s[1] .. '|seconds', -s[3])
     else
@@ -48,5 +48,5 @@ for _, s in ipairs(samples ~= '' and cjson.decode(samples) or {}) do
         update_pace(own_queue(kind), s[2], s[3])
     end
 end
-return {'ok', call('ZCARD', 'workers'), table.concat(call('HKEYS', 'paused'), ' '),
-    call('EXISTS', 'work:drain:' .. name), tonumber(now)}
+return {'ok', workers = call('ZCARD', 'workers'), data = table.concat(call('HKEYS', 'paused'), ' '),
+        is_drained = call('EXISTS', 'work:drain:' .. name) == 1, now_ms = tonumber(now)}

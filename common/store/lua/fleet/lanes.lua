@@ -8,19 +8,20 @@
 -- share of its own, so that an admin's priorities count against all senders. Workers serve the share that has spent the
 -- least, and within it the lane that has.
 --
--- lanes(epoch, 'pick', kind, sender, priority, weight, is_admin, small_us, coming, unconfirmed): returns the lane for
--- the sender's next jobs, and `own`, `guest` (in lane 0, because few jobs wait) or `limited` (the sender has `slots=`).
--- small_us: run time of one job, 0 if the jobs are not small. coming: jobs that are not counted yet. unconfirmed: bit
--- mask of the lanes for which the broker sends no confirms.
--- lanes(epoch, 'told', worker, slots, kind, lane, ms, waiting, ..): a worker reports the lanes that it serves, and
--- their slot time since its last report. waiting: messages seen there, -1 if it did not check, -2 if it saw none, but
--- not lately. Returns a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE:
--- the share's first lane. COST: what one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
--- lanes(epoch, 'look', kind, durable, waiting, ..): returns for each kind `top`, `stands`, and 1 if it has a worker.
--- waiting: bit mask of the lanes with messages; workers do not poll an unused lane.
--- lanes(epoch, 'takeover', kind): a worker moves the message of a long job. Returns the lane to which the broker shall
--- dead-letter it if that worker is lost.
--- lanes(epoch, 'limits', json): sets the slot limits of all senders, by name.
+-- Each `verb` returns ok{data}, a text.
+-- pick{kind, owner, priority, weight, admin, small_us, coming, unconfirmed}: the lane for the sender's next jobs, and
+-- `own`, `guest` (in lane 0, because few jobs wait) or `limited` (the sender has `slots=`). admin: 1 or 0. small_us: run
+-- time of one job, 0 if the jobs are not small. coming: jobs that are not counted yet. unconfirmed: bit mask of the lanes
+-- for which the broker sends no confirms.
+-- report{worker, slots, lanes}: a worker reports the lanes that it serves, each as {kind, lane, ms, waiting}. ms: their
+-- slot time since its last report. waiting: messages seen there, -1 if it did not check, -2 if it saw none, but not
+-- lately. Returns a line for each lane in use: KIND LANE SHARE SPENT COST INNER INNER_COST ALLOWED SENDER. SHARE: the
+-- share's first lane. COST: what one ms adds. ALLOWED: this worker's slots that the sender may use, -1 for all.
+-- poll{queues}, each as {kind, durable, waiting}: for each `top`, `stands`, and 1 if it has a worker. waiting: bit mask
+-- of the lanes with messages; workers do not poll an unused lane.
+-- takeover{kind}: a worker moves the message of a long job. Returns the lane to which the broker shall dead-letter it if
+-- that worker is lost.
+-- limits{json}: sets the slot limits of all senders, by name.
 --
 --   lane-readers:KIND   zset of the workers that serve lanes, by last report, 5 s
 --   work:declared:KIND  exists while a gateway declares this pool, 5 s
@@ -37,7 +38,7 @@ local LIMITS_MS = 86400000 -- limits outlast a gateway outage, but not a key fil
 local SOON_MS = 100 -- small jobs that start within this time need no lane: all senders' jobs share lane 0
 -- cost: of one ms. start: the offset from a normal lane, which gives the higher priority the first five seconds.
 local PRIORITIES = {high = {cost = 0.1, start = -500}, normal = {cost = 1, start = 0}, low = {cost = 10, start = 5000}}
-local what, now = ARGV[2], (clock())
+local verb, now = request.verb, (clock())
 
 -- ---- the lanes of a kind ----
 
@@ -171,18 +172,18 @@ local function use(lanes, lane)
     lanes.held[lane] = true
 end
 
--- ---- told: the most frequent call comes first, because each function before it costs time ----
+-- ---- report: the most frequent call comes first, because each function before it costs time ----
 
 -- Returns whether the report shares the counts of an earlier one.
 local function count_worker(lanes)
     local readers = 'lane-readers:' .. lanes.kind
-    local is_new = call('ZADD', readers, string.format('%d', now), ARGV[3]) == 1
+    local is_new = call('ZADD', readers, string.format('%d', now), request.worker) == 1
     call('PEXPIRE', readers, BEAT_MS)
     if not is_new and number(lanes, 'slots') >= LARGE_SLOTS and math.abs(now - number(lanes, 'counted')) < COUNT_MS then
         return true
     end
     call('ZREMRANGEBYSCORE', readers, '-inf', string.format('%d', now - BEAT_MS))
-    write(lanes, 'slots', string.format('%d', call('ZCARD', readers) * ARGV[4]))
+    write(lanes, 'slots', string.format('%d', call('ZCARD', readers) * request.slots))
     if number(lanes, 'slots') >= LARGE_SLOTS then
         write(lanes, 'counted', now)
     end
@@ -195,7 +196,7 @@ local function count_allowed(each)
     if not limit then
         return -1, false
     end
-    local all, here, wanted = slots_used(each.owner, now).get(ARGV[3])
+    local all, here, wanted = slots_used(each.owner, now).get(request.worker)
     local is_full = all > 0 and all + wanted > limit
     return math.max(0, here + math.min(limit - all, is_full and 0 or limit)), is_full
 end
@@ -243,12 +244,11 @@ local function use_all_if_unreported(lanes)
     end
 end
 
-if what == 'told' then
+if verb == 'report' then
     local kinds, lines = {}, {}
-    for i = 5, #ARGV, 4 do
-        local kind = ARGV[i]
-        kinds[kind] = kinds[kind] or {}
-        kinds[kind][tonumber(ARGV[i + 1])] = {ms = tonumber(ARGV[i + 2]), waiting = tonumber(ARGV[i + 3])}
+    for _, row in ipairs(request.lanes) do
+        kinds[row.kind] = kinds[row.kind] or {}
+        kinds[row.kind][tonumber(row.lane)] = {ms = tonumber(row.ms), waiting = tonumber(row.waiting)}
     end
     for kind, seen in pairs(kinds) do
         local lanes = read(kind)
@@ -261,16 +261,16 @@ if what == 'told' then
         note(lanes, seen, lines)
         save(lanes)
     end
-    return {'ok', table.concat(lines)}
+    return {'ok', data = table.concat(lines)}
 end
 
 -- ---- pick ----
 
-local function is_own(lanes, lane, request)
+local function is_own(lanes, lane)
     return lanes['owner:' .. lane] == request.owner and (lanes['priority:' .. lane] or 'normal') == request.priority
 end
 
-local function take(lanes, lane, request)
+local function take(lanes, lane)
     for _, field in ipairs({'owner', 'priority', 'weight', 'admin'}) do
         write(lanes, field .. ':' .. lane, request[field])
     end
@@ -281,7 +281,7 @@ local function take(lanes, lane, request)
     return lane
 end
 
-local function is_quiet(lanes, request)
+local function is_quiet(lanes)
     local pending, slots = count_pending(lanes.kind) + request.coming, number(lanes, 'slots')
     if pending < slots or not request.is_small then
         return pending < slots
@@ -292,11 +292,11 @@ local function is_quiet(lanes, request)
 end
 
 -- Returns the sender's last lane and the first free lane, both above 0.
-local function search(lanes, request)
+local function search(lanes)
     local own, free
     for lane = LANES - 1, 1, -1 do
         if not has_bit(request.unconfirmed, lane) then
-            own = is_own(lanes, lane, request) and not (own and is_held(lanes, own)) and lane or own
+            own = is_own(lanes, lane) and not (own and is_held(lanes, own)) and lane or own
             free = not is_held(lanes, lane) and lane or free
         end
     end
@@ -304,7 +304,7 @@ local function search(lanes, request)
 end
 
 -- Picks a lane to share when all are taken: the same for each call, and if possible not a low or limited one.
-local function choose_shared(lanes, request)
+local function choose_shared(lanes)
     local first = tonumber(string.sub(redis.sha1hex(request.owner), 1, 6), 16)
     for step = 0, LANES - 2 do
         local lane = 1 + (first + step) % (LANES - 1)
@@ -319,7 +319,7 @@ local function choose_shared(lanes, request)
 end
 
 -- Lane 0 is the fallback for all jobs, so it is never given to a low priority or a sender with a slot limit.
-local function pick(lanes, request)
+local function pick(lanes)
     local is_plain = request.priority == 'normal' and not request.is_limited
     if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
         lanes.slots = 0 -- the stored number is that of workers that have left
@@ -327,55 +327,53 @@ local function pick(lanes, request)
             use(lanes, 0)
         end
     end
-    if is_plain and is_own(lanes, 0, request) then
-        return take(lanes, 0, request)
+    if is_plain and is_own(lanes, 0) then
+        return take(lanes, 0)
     end
-    local own, free = search(lanes, request)
-    local may_join = request.priority ~= 'low' and not request.is_limited and is_quiet(lanes, request)
+    local own, free = search(lanes)
+    local may_join = request.priority ~= 'low' and not request.is_limited and is_quiet(lanes)
     local stays = own and is_held(lanes, own) and not may_join and not request.is_small -- keeps the order of its jobs
     if is_plain and not is_held(lanes, 0) and not stays then
-        return take(lanes, 0, request)
+        return take(lanes, 0)
     elseif may_join then
         return 0, 'guest'
     end
-    return (own or free) and take(lanes, own or free, request) or choose_shared(lanes, request)
+    return (own or free) and take(lanes, own or free) or choose_shared(lanes)
 end
 
-if what == 'pick' then
-    local request = {owner = ARGV[4], priority = ARGV[5], weight = ARGV[6], admin = ARGV[7], is_small = ARGV[8] ~= '0',
-                 small_us = ARGV[8], coming = ARGV[9], unconfirmed = ARGV[10],
-                 is_limited = call('HEXISTS', 'slot-limits', ARGV[4]) == 1}
-    local lanes = read(ARGV[3])
-    local lane, word = pick(lanes, request)
+if verb == 'pick' then
+    request.is_small, request.is_limited = request.small_us ~= '0', call('HEXISTS', 'slot-limits', request.owner) == 1
+    local lanes = read(request.kind)
+    local lane, word = pick(lanes)
     save(lanes)
-    return {'ok', lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
+    return {'ok', data = lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
 end
 
--- ---- takeover, limits, look ----
+-- ---- takeover, limits, poll ----
 
 -- Senders take the lowest free lane, and gateways declare twice as many as are taken. So the highest has no backlog.
-if what == 'takeover' then
-    local lanes = read(ARGV[3])
+if verb == 'takeover' then
+    local lanes = read(request.kind)
     write(lanes, 'top', math.max(lanes.highest, 2))
     save(lanes)
-    return {'ok', tostring(lanes.top)}
+    return {'ok', data = tostring(lanes.top)}
 end
 
-if what == 'limits' then
-    local sum = redis.sha1hex(ARGV[3])
+if verb == 'limits' then
+    local sum = redis.sha1hex(request.json)
     if call('HGET', 'slot-limits', ':') ~= sum then -- no name has a colon
         call('DEL', 'slot-limits')
-        for owner, slots in pairs(cjson.decode(ARGV[3])) do
+        for owner, slots in pairs(cjson.decode(request.json)) do
             call('HSET', 'slot-limits', owner, slots, ':', sum)
         end
     end
     call('PEXPIRE', 'slot-limits', LIMITS_MS)
-    return {'ok', ''}
+    return 'ok'
 end
 
 local answer = {}
-for i = 3, #ARGV, 3 do
-    local lanes, durable = read(ARGV[i]), tonumber(ARGV[i + 1])
+for _, queue in ipairs(request.queues) do
+    local lanes, durable = read(queue.kind), tonumber(queue.durable)
     if is_pool(lanes) then
         call('SET', 'work:declared:' .. lanes.kind, '1', 'PX', BEAT_MS)
     end
@@ -385,7 +383,7 @@ for i = 3, #ARGV, 3 do
         write(lanes, 'stands', durable)
     end
     for lane = 0, lanes.highest do
-        if has_bit(ARGV[i + 2], lane) then
+        if has_bit(queue.waiting, lane) then
             use(lanes, lane)
         end
     end
@@ -393,4 +391,4 @@ for i = 3, #ARGV, 3 do
     answer[#answer + 1] = lanes.highest .. ' ' .. number(lanes, 'stands') .. ' ' ..
         call('EXISTS', 'lane-readers:' .. lanes.kind)
 end
-return {'ok', table.concat(answer, ' ')}
+return {'ok', data = table.concat(answer, ' ')}

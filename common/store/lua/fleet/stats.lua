@@ -1,12 +1,12 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- stats(epoch[, detail[, pools]]): returns ok and a consistent snapshot of the fleet as JSON. detail is what `workers` has:
--- `beats` (the default), `none`, or `profiles`. The last adds `totals`, but means `beats` if the census is incomplete.
+-- stats{detail, pools}: returns ok{data}, a consistent snapshot of the fleet as JSON. detail is what `workers` has:
+-- `beats`, `none`, or `profiles`, which adds `totals`.
 -- pools: JSON, NAME -> slots and slot_memory of a worker, or false, for each declared pool.
 -- The answer's `pools` has the live jobs and the workers of `default`, and of each pool that is declared or in use.
 -- `kinds.run` is their sum, except for `slots`, which is that of `default`. Without pools, no workers are counted.
 -- `reclaimable` is the size of the blobs that reclaim.lua may drop.
-local now, declared, run_queues = clock(), cjson.decode(ARGV[3] or '{}'), work_queues.all('run')
+local now, declared, run_queues = clock(), cjson.decode(request.pools), work_queues.all('run')
 
 -- Adds the live jobs of a work queue to the counts k, and returns them.
 local function add_live(k, queue)
@@ -51,11 +51,11 @@ for i = 1, #fields, 2 do
     hist[name][bucket] = tonumber(fields[i + 1])
 end
 local reported, totals = {}, ''
-if ARGV[2] == 'profiles' then
+if request.detail == 'profiles' then
     local count, slots, busy_slots, busy = census.totals()
     totals = string.format(',"totals":{"count":%d,"busy":%d,"slots":%d,"busy_slots":%d}', count, busy, slots, busy_slots)
     workers = census.profiles()
-elseif ARGV[2] ~= 'none' then
+elseif request.detail ~= 'none' then
     reported = call('ZRANGE', 'workers', 0, -1, 'WITHSCORES')
 end
 for i = 1, #reported, 2 do
@@ -98,15 +98,20 @@ local function add_workers(worker, count)
     end
 end
 
-local workers_json = table.concat(workers, ',')
-if next(declared) or #run_queues > 1 or string.find(workers_json, '"pool":', 1, true) then
+local has_pools = next(declared) or #run_queues > 1
+if not has_pools and workers[1] then
+    census.each_profile(function(worker)
+        has_pools = has_pools or worker.pool
+    end)
+end
+if has_pools then
     for _, queue in ipairs(run_queues) do
         pool_named(string.match(queue, '^run%-(.*)') or 'default')
     end
     for name in pairs(declared) do
         pool_named(name)
     end
-    census.each_profile('', add_workers)
+    census.each_profile(add_workers)
 else
     pools.default = kinds.run or {}
     add_slots_wanted(kinds.run, 'run')
@@ -116,8 +121,8 @@ if kinds.run then
     kinds.run.slots = pools.default.slots
 end
 local reclaimable = fetched.sum('disk') + copies.sum('disk') + (call('HGET', 'work:surplus:bytes', 'disk') or 0)
-return {'ok', '{"epoch":' .. ARGV[1] .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
+return {'ok', data = '{"epoch":' .. this_call.epoch .. ',"jobs":' .. cjson.encode(jobs) .. ',"kinds":' .. cjson.encode(kinds) ..
     ',"outbox":{"count":' .. call('ZCARD', 'outbox') .. ',"bytes":' .. (call('GET', 'outbox:bytes') or '0') ..
-    '},"workers":[' .. workers_json .. '],"beats":' .. cjson.encode(beats) .. totals ..
+    '},"workers":[' .. table.concat(workers, ',') .. '],"beats":' .. cjson.encode(beats) .. totals ..
     string.format(',"reclaimable":%.0f', reclaimable) ..
     ',"pools":' .. cjson.encode(pools) .. ',"histograms":' .. cjson.encode(hist) .. '}'}

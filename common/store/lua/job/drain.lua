@@ -23,13 +23,6 @@ if job.ties and call('HEXISTS', key, 'total') == 1 then
 end
 local now = clock()
 
--- Within the line's strings, quotes are escaped, so the patterns match only its own members.
-local function with_memory(packed, bytes)
-    local line, body = string.match(packed, '^([^\n]*)(.*)$')
-    line = string.gsub(line, ',"memory":"%d+"', '')
-    return string.gsub(line, ',"memory_max":', ',"memory":"' .. bytes .. '"%0') .. body
-end
-
 local function grow(from, to, detail)
     local r = call('HMGET', key, 'grown', 'started', 'message')
     attempt_records.record_try(id, now, 'out-of-memory', attempt_records.with_cause(detail, ARGV[5]), ARGV[5])
@@ -38,7 +31,7 @@ local function grow(from, to, detail)
         call('HSET', key, 'for-slots', to)
     end
     if r[3] then
-        call('HSET', key, 'message', with_memory(r[3], to))
+        call('HSET', key, 'message', messages.with(r[3], {memory = to}))
     end
     call('HDEL', key, 'deadline')
     call('HINCRBY', 'hist', 'grown|count', 1)

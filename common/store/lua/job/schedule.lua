@@ -1,25 +1,25 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- schedule(epoch, verb, id, ..): stores the schedules (api/schedules/schedules.c). Returns ok, then the id and a JSON
--- object of text fields for each schedule concerned; or gone.
+-- schedule - stores the schedules (api/schedules/schedules.c). Returns ok{items}: the id and a JSON object of text
+-- fields for each schedule concerned; or gone. Without `due`, a schedule is never due again. By `verb`:
 --
---   check, group, after       whether create.lua would accept a job with these ('' if absent): ok, or its refusal
---   find, idem, text, sender  the sender's schedule with this Idempotency-Key; mismatch if its text differs
---   make, id, text, sender, due, idem, needs   text: the client's JSON. due: time of the next job. needs: names for
+--   check{group, after}       whether create.lua would accept a job with these: ok, or its refusal
+--   find{idem, text, sender}  the sender's schedule with this Idempotency-Key; mismatch if its text differs
+--   make{id, text, sender, due, idem, needs}   text: the client's JSON. due: time of the next job. needs: names for
 --                             needs.lua. A repeated request is answered as by `find`. full: a limit is reached.
 --                             It replaces the sender's schedule of that name, under its id; stale: there are several
---   adopt, id, needs          adds `needs` to a schedule that release 0.2.0 has stored
---   get, id;  pause, id;  resume, id, due;  forget, id
---   advance, id, was, due     moves the next due time from `was` to `due`, unless it has changed or `due` is past
---   list                      all schedules, the next due first
---   take, count               reserves up to `count` due schedules for HELD_MS, and updates `recent` of some others
---   begin, id, turn           for overlap=skip, before a submit with the Idempotency-Key `turn`. Returns ok alone;
---                             exists with id, kind and state of a live job; or held and ms, during another turn
---   done, id, was, due, job, note, turn   the schedule was due at `was` ('' for "run now") and is next due at `due`,
+--   adopt{id, needs}          adds `needs` to a schedule that release 0.2.0 has stored
+--   get{id}, pause{id}, resume{id, due}, forget{id}
+--   advance{id, was, due}     moves the next due time from `was` to `due`, unless it has changed or `due` is past
+--   list{}                    all schedules, the next due first
+--   take{count}               reserves up to `count` due schedules for HELD_MS, and updates `recent` of some others
+--   begin{id, turn}           for overlap=skip, before a submit with the Idempotency-Key `turn`. Returns ok alone;
+--                             exists{last_id}, a live job; or held{wait_ms}, during another turn
+--   done{id, was, due, job, note, turn}   the schedule was due at `was` (absent for "run now") and is next due at `due`,
 --                             unless it has changed meanwhile. job: the new job, or ''. note: why there is none, or ''
---   changes, since            for the gateways' backups: the position of the last change and '', then the schedules
---                             changed after `since`, with '' as the fields of a deleted one
---   restore, id, fields       restores from a backup, unless it was changed or deleted since. Returns ok alone
+--   changes{since}            for the gateways' backups: the schedules changed after `since`, with '' as the fields of
+--                             a deleted one, and the `position` of the last change
+--   restore{id, fields}       restores from a backup, unless it was changed or deleted since. Returns ok alone
 --
 -- Keys
 --   schedules         zset of ids by due time; inf if paused
@@ -42,9 +42,10 @@ local POOL = {count = 1000, bytes = 8 * 2 ^ 20}
 local RESERVE = {count = 100, bytes = 2 ^ 20}
 local CEILING = {count = 4000, bytes = 32 * 2 ^ 20}
 local CHANGES, DELETED_US = 'schedule:changes', 86400e6
-local verb, id = ARGV[2], ARGV[3]
+local verb, id, due = request.verb, request.id, request.due or 'inf'
 local now, us = clock()
-local answer = {'ok'}
+local items = {}
+local answer = {'ok', items = items}
 
 local function add(each)
     local r = call('HGETALL', 'schedule:' .. each)
@@ -52,7 +53,7 @@ local function add(each)
     for i = 1, #r, 2 do
         fields[r[i]] = r[i + 1]
     end
-    answer[#answer + 1], answer[#answer + 2] = each, #r > 0 and cjson.encode(fields) or ''
+    items[#items + 1], items[#items + 2] = each, #r > 0 and cjson.encode(fields) or ''
 end
 
 -- Brings the field `recent` up to date, and watches the schedule while one of these jobs may still change.
@@ -97,7 +98,7 @@ local function name_in_record(job)
     end
 end
 
-local function set_due(due)
+local function set_due()
     call('HSET', 'schedule:' .. id, 'due', due)
     call('ZADD', 'schedules', due, id)
 end
@@ -131,13 +132,6 @@ local function delete()
     note_change(id)
 end
 
-local function add_changes(since)
-    answer[2], answer[3] = last_change(), ''
-    for _, each in ipairs(call('ZRANGEBYSCORE', CHANGES, '(' .. since, '+inf')) do
-        add(each)
-    end
-end
-
 local function restore(text)
     local key = 'schedule:' .. id
     local there = call('HMGET', key, 'created', 'changed')
@@ -161,12 +155,12 @@ local function restore(text)
     note_change(id)
 end
 
-local function find_repeat(idem, text, sender)
-    for _, each in ipairs(idem ~= '' and call('ZRANGE', 'schedules', 0, -1) or {}) do
+local function find_repeat()
+    for _, each in ipairs(request.idem ~= '' and call('ZRANGE', 'schedules', 0, -1) or {}) do
         local other = call('HMGET', 'schedule:' .. each, 'idem', 'sender')
-        if other[1] == idem and other[2] == sender then
+        if other[1] == request.idem and other[2] == request.sender then
             add(each)
-            return call('HGET', 'schedule:' .. each, 'text') == text and answer or 'mismatch'
+            return call('HGET', 'schedule:' .. each, 'text') == request.text and answer or 'mismatch'
         end
     end
 end
@@ -183,14 +177,14 @@ local function find_namesakes(name, sender)
 end
 
 -- A due time that has not been served yet stays, unless the times change.
-local function replace_schedule(text, due, idem, wanted)
+local function replace_schedule()
     local key = 'schedule:' .. id
-    local old, new = document_of(call('HGET', key, 'text')), document_of(text)
+    local old, new = document_of(call('HGET', key, 'text')), document_of(request.text)
     set_needs(nil)
-    call('HSET', key, 'text', text, 'idem', idem, 'needs', wanted)
+    call('HSET', key, 'text', request.text, 'idem', request.idem, 'needs', request.needs)
     set_needs('+inf')
     if (old.cron ~= new.cron or old.zone ~= new.zone) and call('HEXISTS', key, 'paused') == 0 then
-        set_due(due)
+        set_due()
     end
 end
 
@@ -218,14 +212,14 @@ local function begin(key, turn)
         call('HSET', key, 'turn-ends', now + TURN_MS)
         return 'ok'
     elseif tonumber(s[2] or 0) > now then
-        return {'held', s[2] - now}
+        return {'held', wait_ms = s[2] - now}
     end
     local failed = {}
     for job in string.gmatch((s[3] or '') .. ' ' .. (s[4] or ''), '%S+') do
-        local r = call('HMGET', 'job:' .. job, 'state', 'kind')
-        if r[1] and r[1] ~= 'unconfirmed' and not is_end(r[1]) then
-            return {'exists', job, r[2], r[1]}
-        elseif r[1] == 'failed' and #failed < FAILED_MAX and job ~= failed[1] then
+        local state = call('HGET', 'job:' .. job, 'state')
+        if state and state ~= 'unconfirmed' and not is_end(state) then
+            return {'exists', last_id = job}
+        elseif state == 'failed' and #failed < FAILED_MAX and job ~= failed[1] then
             failed[#failed + 1] = job
         end
     end
@@ -233,12 +227,13 @@ local function begin(key, turn)
     return 'ok'
 end
 
-local function done(key, was, due, job, note, turn)
+local function done(key)
+    local was, job = request.was, request.job
     local s = call('HMGET', key, 'turn', 'job', 'due', 'paused')
-    if s[1] == turn then
+    if s[1] == request.turn then
         call('HDEL', key, 'turn-ends')
     end
-    if was == '' and (job == '' or job == s[2]) then -- "run now" was refused, or is repeated
+    if not was and (job == '' or job == s[2]) then -- "run now" was refused, or is repeated
         return
     elseif job ~= '' then
         call('HINCRBY', key, 'runs', 1)
@@ -246,21 +241,24 @@ local function done(key, was, due, job, note, turn)
         name_in_record(job)
         update_recent(id)
     end
-    call('HSET', key, 'ran', now, 'note', note)
+    call('HSET', key, 'ran', now, 'note', request.note)
     if s[3] == was and due ~= was and not s[4] then
-        set_due(due)
+        set_due()
     end
 end
 
 if verb == 'check' then
-    return ARGV[3] ~= '' and members.refuses(ARGV[3]) or groups.refuses_after(ARGV[4]) or 'ok'
+    return request.group ~= '' and members.refuses(request.group) or groups.refuses_after(request.after or '') or 'ok'
 elseif verb == 'find' then
-    return find_repeat(ARGV[3], ARGV[4], ARGV[5]) or 'gone'
+    return find_repeat() or 'gone'
 elseif verb == 'changes' then
-    add_changes(id)
+    for _, each in ipairs(call('ZRANGEBYSCORE', CHANGES, '(' .. request.since, '+inf')) do
+        add(each)
+    end
+    answer.position = last_change()
     return answer
 elseif verb == 'restore' then
-    restore(ARGV[4])
+    restore(request.fields)
     return 'ok'
 elseif verb == 'list' then
     for _, each in ipairs(call('ZRANGE', 'schedules', 0, -1)) do
@@ -269,10 +267,10 @@ elseif verb == 'list' then
     end
     return answer
 elseif verb == 'take' then
-    for _, each in ipairs(call('ZRANGEBYSCORE', WATCHED, '-inf', now, 'LIMIT', 0, id)) do
+    for _, each in ipairs(call('ZRANGEBYSCORE', WATCHED, '-inf', now, 'LIMIT', 0, request.count)) do
         update_recent(each)
     end
-    for _, each in ipairs(call('ZRANGEBYSCORE', 'schedules', '-inf', now, 'LIMIT', 0, id)) do
+    for _, each in ipairs(call('ZRANGEBYSCORE', 'schedules', '-inf', now, 'LIMIT', 0, request.count)) do
         call('ZADD', 'schedules', now + HELD_MS, each)
         add(each)
     end
@@ -281,42 +279,40 @@ end
 
 local key = 'schedule:' .. id
 if verb == 'make' then
-    local repeated = find_repeat(ARGV[7] or '', ARGV[4], ARGV[5])
-    local namesakes = find_namesakes(document_of(ARGV[4]).name, ARGV[5])
-    if repeated or namesakes[2] or not is_within_limits(ARGV[4], ARGV[5], namesakes[1]) then
+    local repeated = find_repeat()
+    local namesakes = find_namesakes(document_of(request.text).name, request.sender)
+    if repeated or namesakes[2] or not is_within_limits(request.text, request.sender, namesakes[1]) then
         return repeated or namesakes[2] and 'stale' or 'full'
     elseif namesakes[1] then
         id, key = namesakes[1], 'schedule:' .. namesakes[1]
-        replace_schedule(ARGV[4], ARGV[6], ARGV[7], ARGV[8])
+        replace_schedule()
     else
-        call('HSET', key, 'text', ARGV[4], 'sender', ARGV[5], 'created', now, 'runs', 0, 'idem', ARGV[7] or '')
-        set_due(ARGV[6])
-        if ARGV[8] then
-            call('HSET', key, 'needs', ARGV[8])
-            set_needs('+inf')
-        end
+        call('HSET', key, 'text', request.text, 'sender', request.sender, 'created', now, 'runs', 0,
+             'idem', request.idem, 'needs', request.needs)
+        set_due()
+        set_needs('+inf')
     end
 elseif call('EXISTS', key) == 0 then
     return 'gone'
 elseif verb == 'adopt' then -- `changed` stays: this must not make a stale copy the latest
-    call('HSETNX', key, 'needs', ARGV[4])
+    call('HSETNX', key, 'needs', request.needs)
     set_needs('+inf')
     note_change(id)
     return 'ok'
 elseif verb == 'begin' then
-    return begin(key, ARGV[4])
+    return begin(key, request.turn)
 elseif verb == 'done' then
-    done(key, unpack(ARGV, 4))
+    done(key)
 elseif verb == 'pause' then
     call('HSETNX', key, 'paused', now)
     call('ZADD', 'schedules', 'inf', id)
 elseif verb == 'resume' then
     if call('HDEL', key, 'paused') == 1 then
-        set_due(ARGV[4])
+        set_due()
     end
 elseif verb == 'advance' then
-    if call('HGET', key, 'due') == ARGV[4] and tonumber(ARGV[5]) > now and call('HEXISTS', key, 'paused') == 0 then
-        set_due(ARGV[5])
+    if call('HGET', key, 'due') == request.was and tonumber(due) > now and call('HEXISTS', key, 'paused') == 0 then
+        set_due()
     end
 elseif verb == 'forget' then
     add(id)

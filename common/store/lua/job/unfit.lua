@@ -206,7 +206,7 @@ local function has_other(accepts, or_unfit)
         return find_fitting(accepts) or or_unfit and not job.in_place and find_permitted(accepts)
     end
     local is_found = false
-    census.each_beat('"' .. job.kind .. '"', function(worker)
+    census.each_beat(function(worker)
         is_found = worker.id ~= asker and not worker.draining and supply.serves(worker, job.queue) and
             not disks.fault(worker, job) and (not accepts or accepts(worker.id, worker))
         return is_found

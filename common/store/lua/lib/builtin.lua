@@ -35,7 +35,10 @@ end
 local function read_residents()
     if not this_call.residents then
         local found = {slots = 0, by_name = {}}
-        census.each_profile('"resident":', function(worker, count)
+        census.each_profile(function(worker, count)
+            if not worker.resident then
+                return
+            end
             found.are_any = true
             -- One that also runs programs may be busy with a job that the sums do not have.
             if supply.serves(worker, 'builtin') and #worker.kinds == #supply.BUILTIN and not worker.broken then

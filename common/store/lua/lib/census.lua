@@ -74,12 +74,12 @@ function t.profiles()
     return call('HKEYS', PROFILES)
 end
 
--- Calls visit with each decoded beat that contains this text, until it returns true.
-function t.each_beat(word, visit)
+-- Calls visit with each decoded beat, until it returns true.
+function t.each_beat(visit)
     for first = 0, call('ZCARD', 'workers') - 1, PAGE do
         for _, name in ipairs(call('ZRANGE', 'workers', first, first + PAGE - 1)) do
             local text = call('GET', 'worker:' .. name)
-            local worker = text and string.find(text, word, 1, true) and select(2, pcall(cjson.decode, text))
+            local worker = text and select(2, pcall(cjson.decode, text))
             if type(worker) == 'table' and visit(worker) then
                 return
             end
@@ -87,14 +87,12 @@ function t.each_beat(word, visit)
     end
 end
 
--- Calls visit(decoded profile, number of such workers) for each profile that contains this text.
-function t.each_profile(word, visit)
+-- Calls visit(decoded profile, number of such workers) for each profile.
+function t.each_profile(visit)
     expire((clock()))
     local found = call('HGETALL', PROFILES)
     for i = 1, #found, 2 do
-        if string.find(found[i], word, 1, true) then
-            visit(cjson.decode(found[i]), tonumber(found[i + 1]))
-        end
+        visit(cjson.decode(found[i]), tonumber(found[i + 1]))
     end
 end
 

@@ -33,7 +33,7 @@ return function(now)
     end
 
     local live = {}
-    census.each_profile('', function(worker, count)
+    census.each_profile(function(worker, count)
         table.insert(live, {worker = worker, slots = count * (tonumber(worker.slots) or 0)})
     end)
     local vanished = read_vanished()

@@ -8,8 +8,9 @@ local t = {}
 local POLL_MS, NOTICE_MS = 4000, 7000 -- between two claims; to notice a cancel, plus IN_PLACE_GRACE_MS
 
 function t.is_message(packed)
-    local is_json, message = pcall(cjson.decode, string.match(packed or '', '^[^\n]*'))
-    return is_json and message.kind == 'run' and string.find(message.params or '', '"env":"in place"', 1, true) ~= nil
+    local message = messages.fields(packed)
+    local is_json, params = pcall(cjson.decode, message.params) -- a foreign producer may have written anything
+    return message.kind == 'run' and is_json and type(params) == 'table' and params.env == 'in place'
 end
 
 local function last_attempt(id, guard)

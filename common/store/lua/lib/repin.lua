@@ -15,15 +15,18 @@ return function(id, packed)
     elseif r[4] and r[5] ~= 'object-changed' then -- the checkpoint is useful until its version is known to be gone
         return packed
     end
-    -- By pattern, because cjson would lose the order of the objects.
-    local line, body = string.match(packed, '^([^\n]*)(.*)$')
-    line = string.gsub(line, '"input_versions":"{.-[^\\]"', function(member)
-        return (string.gsub(member, '\\":{\\"size\\":.-\\"}', '\\":null'))
-    end, 1)
+    local text = messages.fields(packed).input_versions
+    if text then
+        local unpinned = json_object.split(text)
+        for _, object in ipairs(unpinned) do
+            unpinned[object] = 'null'
+        end
+        packed = messages.with(packed, {input_versions = json_object.join(unpinned)})
+    end
     call('HDEL', key, 'marked', 'mark', 'marked_at', 'resumed')
     call('HSET', key, 'repin', 1)
-    if r[6] and body == '\n' then
-        call('HSET', key, 'message', line .. body)
+    if r[6] and messages.fields(packed).body == 0 then
+        call('HSET', key, 'message', packed)
     end
-    return line .. body
+    return packed
 end

@@ -25,7 +25,7 @@ return function(job, change, is_dry, retention)
     local is_code = change.program or change.data or change.packages or change.set
 
     -- Returns what transition.recreate takes, and the packed message. old: the old message, after rewrite.lua.
-    -- The line is written by hand: cjson would round the epoch, and tasks.lua relies on the last two members.
+    -- The line is written by hand: cjson would round the epoch.
     local function describe(id, old, body, max)
         local b = {kind = old.kind, created = tonumber(call('ZSCORE', 'jobs', job.id) or old.created), max = max,
                    attempt = 0, deadline = 0, idem = '', sender = old.sender, group = old.group, options = {},

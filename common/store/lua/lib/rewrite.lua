@@ -13,43 +13,10 @@ return function(message, change)
     local BLOBS_MAX, LISTS_BYTES, VERSIONS_BYTES = 16, 4096, 8192 -- INPUT_BLOBS_MAX, PARAMS_REST_BYTES, input_versions
     local SEAL, SEAL_BYTES = 'MILLRACE_VOUCHER=', 192 -- IN_PLACE_SEAL, PARAMS_SEAL_BYTES
     local has_files = change.program or change.data
+    local split, put, encode = json_object.split, json_object.put, json_object.encode
 
-    -- ---- JSON objects as lists of names, with each value's text by its name: cjson loses order and digits ----
-
-    local function put(object, name, text)
-        if object[name] == nil then
-            object[#object + 1] = name
-        end
-        object[name] = text or false
-    end
-
-    local function split(json)
-        local inner, object = string.match(json, '^%s*{(.*)}%s*$'), {}
-        local masked = inner
-        for _, pattern in ipairs({'\\.', '"[^"]*"', '%b[]', '%b{}'}) do
-            masked = string.gsub(masked, pattern, function(part)
-                return string.rep('_', #part)
-            end)
-        end
-        for from, colon, to in string.gmatch(masked, '()[^,:]+():[^,]+()') do
-            put(object, cjson.decode(string.sub(inner, from, colon - 1)), string.sub(inner, colon + 1, to - 1))
-        end
-        return object
-    end
-
-    -- Without the \/ of cjson: objects.lua compares input_versions with the text that a gateway writes.
-    local function encode(value)
-        return value and (string.gsub(cjson.encode(value), '\\(.)', {['/'] = '/'}))
-    end
-
-    -- `set` comes last, where msg_shown_params cuts it off.
     local function join(object)
-        local parts = {}
-        for _, name in ipairs(object) do
-            parts[#parts + 1] = name ~= 'set' and object[name] and encode(name) .. ':' .. object[name] or nil
-        end
-        parts[#parts + 1] = object.set and '"set":' .. object.set or nil
-        return '{' .. table.concat(parts, ',') .. '}'
+        return json_object.join(object, 'set') -- msg_shown_params cuts it off
     end
 
     -- ---- parameters and options ----

@@ -37,7 +37,7 @@ end
 -- Returns the profile of this work queue's largest scaled worker, decoded, or {}.
 function t.worker_of(queue)
     local largest = {}
-    census.each_profile('', function(worker)
+    census.each_profile(function(worker)
         if t.is_scaled_for(worker, queue) and is_larger(worker, largest) then
             largest = worker
         end
@@ -48,8 +48,8 @@ end
 -- Returns the slots of this work queue's workers that pass jobs on because of a broken disk.
 function t.broken_slots(queue, kind)
     local slots, uses_tmp = 0, kind == 'run' or kind == 'command'
-    census.each_profile('"broken":', function(worker, count)
-        if t.is_scaled_for(worker, queue) and (worker.broken.blobs or uses_tmp) then
+    census.each_profile(function(worker, count)
+        if worker.broken and t.is_scaled_for(worker, queue) and (worker.broken.blobs or uses_tmp) then
             slots = slots + count * worker.slots
         end
     end)

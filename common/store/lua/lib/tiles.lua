@@ -139,13 +139,14 @@ function t.merge_check(parent, verified)
     local is_table = is_json and type(value) == 'table'
     local bound, unchecked = is_table and tonumber(value.bound) or 0, is_table and tonumber(value.unchecked) or 0
     local text = verified
-    if g[1] and bound < tonumber(g[2]) then
+    if g[1] and (not is_table or bound < tonumber(g[2])) then
         text, bound = g[1], g[2]
     end
     unchecked = unchecked + (tonumber(g[3]) or 0)
-    text = string.gsub(text, ',"unchecked":%d+', '')
     if unchecked > 0 then
-        text = string.gsub(text, '}$', string.format(',"unchecked":%.0f}', unchecked))
+        local check = json_object.split(text)
+        json_object.put(check, 'unchecked', string.format('%.0f', unchecked))
+        text = json_object.join(check)
     end
     call('HSET', 'group:' .. parent, 'verified', text, 'bound', bound, 'unchecked', unchecked)
 end

@@ -365,7 +365,7 @@ function t.retry(job, packed, now, at)
     call('SET', 'ob:' .. id, packed)
     kept_inputs.drop(id)
     outbox_entries.add(id, at)
-    local others = string.match(packed, '^[^\n]-,"after":"([^"]*)"')
+    local others = messages.fields(packed).after
     if others then -- the job never ran, and waits for them again
         call('SET', 'in:' .. id, packed)
         call('HSET', key, 'waits', others)

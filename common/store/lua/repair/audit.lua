@@ -187,7 +187,7 @@ end
 
 local function keep_found()
     for _, text in ipairs(found) do
-        local id = string.match(text, '"id":"([^"]*)"') .. ' ' .. kind
+        local id = cjson.decode(text).id .. ' ' .. kind
         if call('HEXISTS', found_key, id) == 0 and call('HLEN', found_key) == FOUND_MAX then
             call('HINCRBY', key, 'more', 1)
         else

@@ -1,22 +1,21 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- join(epoch, verb, ..): lets a gateway (api/repair/join.c) concatenate results that are too many or too large for a
--- message into one blob, the input of a job with result_of. tasks.lua requests the join, and releases the job
--- afterwards.
+-- join - lets a gateway (api/repair/join.c) concatenate results that are too many or too large for a message into one
+-- blob, the input of a job with result_of. tasks.lua requests the join, and releases the job afterwards. By `verb`:
 --
---   take                  returns ok, a job and '', reserved while the gateway calls within HELD_MS; or gone
---   read, id, cursor      returns ok; `more` or `over`; the next cursor ('' at first); then for some results, in order,
---                         a blob name and '', or '' and the bytes
---   hold, id              extends the reservation
---   done, id, blob, size  the blob becomes the job's own
---   fail, id, reason
+--   take{}                returns ok{last_id}, a job that is reserved while the gateway calls within HELD_MS; or gone
+--   read{id, cursor}      returns ok{has_more, last_id, items}: the next cursor ('' at first), and for some results, in
+--                         order, a blob name and '', or '' and the bytes
+--   hold{id}              extends the reservation
+--   done{id, blob, size}  the blob becomes the job's own
+--   fail{id, reason}
 -- The last four return gone if the job no longer needs a join.
 --
 --   joins    zset of jobs by when any gateway may take them
 --   job:ID   also joined: the input, as refs; or join-error: an id, a space, and what is wrong with its result
 local HELD_MS, STEP_BYTES = 10000, 1048576
-local verb, now = ARGV[2], (clock())
-local id = ARGV[3] or call('ZRANGEBYSCORE', 'joins', '-inf', now, 'LIMIT', 0, 1)[1]
+local verb, now = request.verb, (clock())
+local id = request.id or call('ZRANGEBYSCORE', 'joins', '-inf', now, 'LIMIT', 0, 1)[1]
 if not id or not call('ZSCORE', 'joins', id) then
     return 'gone'
 end
@@ -34,7 +33,7 @@ local function conclude(field, value)
     job_waits.request_check(id)
 end
 
-local answer, bytes, problem = {'ok', 'more', ''}, 0, nil
+local items, bytes, problem = {}, 0, nil
 
 local function add_result(other)
     if bytes >= STEP_BYTES then
@@ -45,7 +44,7 @@ local function add_result(other)
         problem = other .. ' ' .. why
         return false
     end
-    answer[#answer + 1], answer[#answer + 2] = result.blob or '', result.text or ''
+    items[#items + 1], items[#items + 2] = result.blob or '', result.text or ''
     bytes = bytes + result.bytes
     return true
 end
@@ -70,18 +69,17 @@ local function read(cursor)
     if is_over then
         at, within = at + #source + 1, ''
     end
-    answer[2], answer[3] = tonumber(at) > #job[3] and 'over' or 'more', at .. ':' .. within
-    return answer
+    return {'ok', items = items, has_more = tonumber(at) <= #job[3], last_id = at .. ':' .. within}
 end
 
 if verb == 'read' then
-    return read(ARGV[4])
+    return read(request.cursor)
 elseif verb == 'done' then
-    local refs = '{"blobs":["' .. ARGV[4] .. '"],"size":' .. ARGV[5] .. '}'
+    local refs = '{"blobs":["' .. request.blob .. '"],"size":' .. request.size .. '}'
     links.add_blobs(id, refs, '+inf')
-    call('HSET', key, 'own', ARGV[4])
+    call('HSET', key, 'own', request.blob)
     conclude('joined', refs)
 elseif verb == 'fail' then
-    conclude('join-error', job[3] .. ' gave results that cannot be joined: ' .. ARGV[4])
+    conclude('join-error', job[3] .. ' gave results that cannot be joined: ' .. request.reason)
 end
-return {'ok', id, ''}
+return {'ok', last_id = id}

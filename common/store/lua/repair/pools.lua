@@ -1,6 +1,6 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- pools(epoch, queue, ..): declares the caller's pools. Returns ok and JSON: POOL -> live jobs and workers, for each
+-- pools{queues}: declares the caller's pools. Returns ok{data}, JSON: POOL -> live jobs and workers, for each
 -- other pool that has some.
 local is_declared, undeclared = {run = true}, {}
 
@@ -8,9 +8,9 @@ local function pool_of(queue)
     return string.match(queue, '^run%-(.*)$')
 end
 
-for i = 2, #ARGV do
-    is_declared[ARGV[i]] = true
-    call('SADD', 'work:pools', pool_of(ARGV[i])) -- from now on, workers ask a gateway to place a job that is too large
+for _, queue in ipairs(request.queues) do
+    is_declared[queue] = true
+    call('SADD', 'work:pools', pool_of(queue)) -- from now on, workers ask a gateway to place a job that is too large
 end
 
 local function note_use(queue, what, count)
@@ -27,4 +27,4 @@ end
 for _, offer in ipairs(offers.all((clock()))) do
     note_use(queue_of('run', offer.pool), 'workers', offer.count)
 end
-return {'ok', cjson.encode(undeclared)}
+return {'ok', data = cjson.encode(undeclared)}

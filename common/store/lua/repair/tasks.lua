@@ -1,10 +1,9 @@
 #!lua flags=allow-oom
 -- SPDX-License-Identifier: Apache-2.0
--- tasks(epoch, retention, kept_max[, id[, inline_max]]): runs one step of a background task over many jobs. A script
--- blocks Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A
--- gateway continues a task by passing its id; without an id (or with ''), it gets a task that has been idle for
--- HELD_MS. inline_max: the largest message body that workers accept.
--- Returns ok, 1 if there are more steps (else 0), and the task's id, or '' if there was none.
+-- tasks{retention, kept_max, task, inline_max}: runs one step of a background task over many jobs. A script blocks
+-- Redis, so a step takes a millisecond or two. The cursor is in Redis, so any gateway can run the next step. A gateway
+-- continues a task by naming it; with '', it gets a task that has been idle for HELD_MS. inline_max: the largest message
+-- body that workers accept. Returns ok{has_more, last_id}: the task, or '' if there was none.
 --
 --   migrate       brings the data of an older format to the current one (migration.lua)
 --   cancel:GROUP  cancels a group's live members, and those that are still being submitted
@@ -13,11 +12,11 @@
 --   expire        fails jobs whose deadline has passed, unless claim.lua is first
 --
 -- Each call also renews or releases some records that are kept for other jobs or by their group (needs.lua). While more
--- of those are due and there is no task, the id in the answer is `needed`.
+-- of those are due and there is no task, last_id is `needed`.
 local HELD_MS, FULL_MS = 5000, 10000
 local CANCEL_STEP, EXPIRE_STEP, BULK_STEP, BULK_SCAN = 100, 100, 100, 1000
 local CHECK_STEP, NEEDED_STEP, REPLACE_STEP = 50, 100, 20
-local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(ARGV[5]) or 262144 -- limits for joining here; join.lua does the rest
+local JOINED_JOBS, JOINED_BYTES = 1000, tonumber(request.inline_max) -- limits for joining here; join.lua does the rest
 local RESULTS_PER_CHECK, BYTES_PER_CHECK = 20, 262144 -- so many results, or bytes, cost as much as one check
 local KNOWN_US = 3600000000 -- after a loss of data, jobs are restored within this time or never
 local SETTLED_US = 60000000 -- in a younger epoch, a job whose claim was lost may still be running
@@ -46,7 +45,7 @@ local function cancel_unless_retried(key, group)
         if call('HEXISTS', 'job:' .. members[i], 'again') == 1 then
             call('HSET', key, 'score', members[i + 1], 'id', members[i])
         else
-            transition.cancel(transition.read(members[i]), ARGV[2])
+            transition.cancel(transition.read(members[i]), request.retention)
         end
     end
     return #members == 2 * CANCEL_STEP
@@ -55,7 +54,7 @@ end
 function steps.cancel(key, group)
     local has_more
     if call('HEXISTS', 'set:' .. group, 'deleted') == 1 then
-        has_more = transition.cancel_members(group, CANCEL_STEP, ARGV[2])
+        has_more = transition.cancel_members(group, CANCEL_STEP, request.retention)
     else
         has_more = cancel_unless_retried(key, group)
     end
@@ -90,14 +89,14 @@ function verbs.replace(job, parent, is_dry, change)
     if parent then
         return nil
     end
-    return replace(job, change, is_dry, ARGV[2])
+    return replace(job, change, is_dry, request.retention)
 end
 
 function verbs.cancel(job, parent, is_dry)
     if is_end(job.state) or parent then
         return nil
     elseif not is_dry then
-        transition.cancel(job, ARGV[2])
+        transition.cancel(job, request.retention)
     end
     return true
 end
@@ -182,7 +181,7 @@ end
 local function expire(id)
     local r = call('HMGET', 'job:' .. id, 'state', 'deadline', 'parent')
     if (r[1] == 'pending' or r[1] == 'retrying') and r[2] and tonumber(r[2]) <= now and not r[3] then
-        transition.fail(transition.read(id), now, ARGV[2], 'expired', 'the deadline passed before the job ran')
+        transition.fail(transition.read(id), now, request.retention, 'expired', 'the deadline passed before the job ran')
     end
 end
 
@@ -197,7 +196,7 @@ end
 
 -- ---- needed ----
 
-local REVIEW_MS = math.min(ARGV[2] / 2, 600000) -- renews the TTL of a record that is needed
+local REVIEW_MS = math.min(request.retention / 2, 600000) -- renews the TTL of a record that is needed
 local RENEW_MS = 86400000
 local reviewed = 0 -- jobs in this step
 
@@ -291,8 +290,8 @@ local function fail_after(id, other, what)
     local job = transition.read(id)
     job.ties = '1'
     call('HDEL', 'job:' .. id, 'waits')
-    transition.fail(job, now, ARGV[2], 'after-failed', 'it was to come after ' .. other .. ', which ' .. what,
-                    call('GET', 'in:' .. id), ARGV[3])
+    transition.fail(job, now, request.retention, 'after-failed', 'it was to come after ' .. other .. ', which ' .. what,
+                    call('GET', 'in:' .. id), request.kept_max)
 end
 
 -- Returns a group's members in the order of their submits; stops soon after JOINED_JOBS.
@@ -327,20 +326,13 @@ local function jobs_of(ids)
     return jobs
 end
 
--- A message that waits for results has no body yet.
-local function with_body(packed, body)
-    return string.sub(packed, 1, -1 - #'0}\n') .. #body .. '}\n' .. body
-end
-
 -- Returns the message with this blob as its body. Blobs that it already names, such as a program, keep their indexes.
 local function with_blob(packed, name, bytes)
-    local message = cjson.decode(packed)
-    local head = string.match(packed, message.input and '^(.*),"input":"' or '^(.*),"body":')
-    local refs = cjson.decode(message.input or '{}')
+    local refs = cjson.decode(messages.fields(packed).input or '{}')
     refs.blobs = refs.blobs or {}
     refs.body, refs.size = #refs.blobs, tonumber(bytes)
     table.insert(refs.blobs, name)
-    return head .. ',"input":' .. cjson.encode(cjson.encode(refs)) .. ',"body":0}\n'
+    return messages.with(packed, {input = cjson.encode(refs)}, '')
 end
 
 -- Returns the message with the results of `ids` as its input: a single result's blob, all results as its body, or the
@@ -377,7 +369,7 @@ local function with_results(id, packed, ids)
     end
     if not blob or bytes == 0 then -- workers refuse an empty blob, even for kinds that accept an empty body
         checked = checked + bytes / BYTES_PER_CHECK
-        return with_body(packed, table.concat(texts))
+        return messages.with(packed, {}, table.concat(texts))
     end
     -- A foreign producer may have written anything into `input`. The worker then rejects the unchanged message.
     local is_readable, changed = pcall(with_blob, packed, blob, bytes)
@@ -401,7 +393,7 @@ local function release(id)
             return call('ZADD', 'joins', 'NX', now, id)
         end
     end
-    packed = string.gsub(packed, ',"after":"[^"]*"', '', 1)
+    packed = messages.with(packed, {after = false})
     outbox_entries.drop(id)
     call('MSET', 'in:' .. id, packed, 'ob:' .. id, packed)
     if call('HEXISTS', key, 'message') == 1 then
@@ -428,7 +420,7 @@ local function check_job(id)
         if how == 'live' then
             await(other, key, id)
             left[#left + 1] = other
-        elseif not how and us - ARGV[1] < KNOWN_US then
+        elseif not how and us - this_call.epoch < KNOWN_US then
             left[#left + 1] = other
         elseif how ~= 'completed' and r[3] ~= '1' then
             return fail_after(id, other, how == 'cancelled' and 'was cancelled' or how and 'has failed' or
@@ -474,25 +466,25 @@ end
 -- ---- choosing the task ----
 
 review_due()
-local named = ARGV[4] ~= '' and ARGV[4]
+local named = request.task ~= '' and request.task
 if named and not call('ZSCORE', 'works', named) then
-    return {'ok', 0, named} -- another gateway has finished the task
+    return {'ok', last_id = named} -- another gateway has finished the task
 end
 local id = named or call('EXISTS', 'looks') == 1 and 'look' or
     call('ZRANGEBYSCORE', 'works', '-inf', now, 'LIMIT', 0, 1)[1]
-if not id and us - ARGV[1] > SETTLED_US and call('ZCOUNT', 'deadlines', '-inf', now) > 0 then
+if not id and us - this_call.epoch > SETTLED_US and call('ZCOUNT', 'deadlines', '-inf', now) > 0 then
     id = 'expire'
 end
 if not id then
-    return {'ok', 0, call('ZCOUNT', 'work:needed', '-inf', now) > 0 and 'needed' or ''}
+    return {'ok', last_id = call('ZCOUNT', 'work:needed', '-inf', now) > 0 and 'needed' or ''}
 end
 local key, what, subject = 'work:' .. id, string.match(id, '^([^:]*):?(.*)$')
 call('ZADD', 'works', now + HELD_MS, id)
 if steps[what](key, subject) then
-    return {'ok', 1, id}
+    return {'ok', has_more = true, last_id = id}
 end
 call('DEL', key)
 if call('ZSCORE', 'works', id) == string.format('%.0f', now + HELD_MS) then
     call('ZREM', 'works', id)
 end
-return {'ok', 0, id}
+return {'ok', last_id = id}

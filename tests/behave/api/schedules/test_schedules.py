@@ -193,8 +193,8 @@ def test_paused_schedule_is_never_due(fleet: Any) -> None:
 def test_due_time_taken_by_a_dead_gateway_is_not_missed(store: Any) -> None:
     """Another gateway takes over in less than the minute after which a due time counts as missed."""
     schedule = str(uuid.uuid4())
-    store.call("schedule", "make", schedule, "{}", "", 1)
-    assert store.call("schedule", "take", 1)[1] == schedule
+    store.schedule("make", schedule, due=1)
+    assert store.schedule("take", count=1).items[0] == schedule
     assert 10_000 < store.r.zscore("schedules", schedule) - store.now() < 30_000
 
 
@@ -222,7 +222,7 @@ def test_beyond_the_pool_each_sender_has_a_reserve_up_to_a_ceiling(store: Any) -
         change.execute()
 
     def can_create(sender: str) -> bool:
-        return store.call("schedule", "make", str(uuid.uuid4()), "{}", sender, 1) != "full"
+        return store.schedule("make", str(uuid.uuid4()), sender=sender, due=1) != "full"
     for sender, count in ("ann", 999), ("bob", 99):
         fill(sender, count)
         assert [can_create(sender), can_create(sender)] == [True, False]
@@ -305,17 +305,17 @@ def test_repeated_request_creates_one_schedule(fleet: Any) -> None:
 
 @pytest.mark.not_core
 def test_latest_backup_is_restored_and_a_deletion_is_final(store: Any) -> None:  # noqa: F811
-    old = store.call("schedule", "make", "a", "{}", "", 1, "")[2]
-    since = store.call("schedule", "changes", 0)[1]
-    assert store.call("schedule", "changes", since) == ["ok", since, ""]
-    store.call("schedule", "pause", "a")
-    new = store.call("schedule", "changes", since)[4]
+    old = store.schedule("make", "a", due=1).items[1]
+    since = store.schedule("changes", since=0).position
+    assert vars(store.schedule("changes", since=since)) == {"position": since, "items": []}
+    store.schedule("pause", "a")
+    new = store.schedule("changes", since=since).items[1]
     for copies in (old, new), (new, old), ("", new), (new, ""):
         store.lose_all()
         for copy in copies:
-            store.call("schedule", "restore", "a", copy)
-            assert store.call("schedule", "take", 1) == ["ok"]
-        assert list(map(json.loads, store.call("schedule", "list")[2:])) == ([] if "" in copies else [json.loads(new)])
+            store.schedule("restore", "a", fields=copy)
+            assert store.schedule("take", count=1).items == []
+        assert list(map(json.loads, store.schedule("list").items[1:])) == ([] if "" in copies else [json.loads(new)])
 
 
 def test_schedules_are_restored_after_redis_loses_its_data(fleet: Any) -> None:
