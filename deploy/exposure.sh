@@ -64,6 +64,7 @@ check_exposure() {
         [ -z "$route" ] || fail "the $route has no certificate, so keys would cross the network in clear. Give it one, or \
 add the component https (docs/operate/tls.md#kubernetes). If the network is private or something else adds TLS, add the \
 component plain-http. Nothing was changed"
-        patch_gateways '{template: {spec: {containers: [{name: api, env: [{name: MILLRACE_PLAIN_HTTP, value: "1"}]}]}}}'
+        patch_deployments millrace-api \
+            '{template: {spec: {containers: [{name: api, env: [{name: MILLRACE_PLAIN_HTTP, value: "1"}]}]}}}'
     fi
 }

@@ -17,18 +17,18 @@ object_has() { print_object "$1" "$2" | grep -q "^[ -]*$3\$"; } # KIND NAME LINE
 
 gateway_has() { object_has Deployment millrace-api "$1"; } # LINE
 
-patch_gateways() { # SPEC
+patch_deployments() { # NAME SPEC: those with this label app.kubernetes.io/name
     mkdir -p "$folder/patched"
     cp "$folder/manifests" "$folder/patched/"
     cat >"$folder/patched/kustomization.yaml" <<END
 resources: [manifests]
 patches:
-  - target: {kind: Deployment, name: millrace-api}
+  - target: {kind: Deployment, labelSelector: app.kubernetes.io/name=$1}
     patch: |-
       apiVersion: apps/v1
       kind: Deployment
-      metadata: {name: millrace-api}
-      spec: $1
+      metadata: {name: $1}
+      spec: $2
 END
     render "$folder/patched" >"$folder/manifests"
 }

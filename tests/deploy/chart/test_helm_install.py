@@ -182,15 +182,26 @@ def test_keda_in_another_namespace_is_noticed(release):
         release.kubectl("delete", "apiservice", name)
 
 
-def test_only_an_upgrade_to_another_format_replaces_the_gateways_together(release):
+def test_only_an_upgrade_to_another_format_replaces_the_pods_together(release):
     def rollout():
         release.install({})
-        return release.get("deploy", "millrace-api")["spec"]["strategy"]["rollingUpdate"]
+        gateways, workers = (release.get("deploy", name)["spec"]["strategy"]["rollingUpdate"]
+                             for name in ("millrace-api", "millrace-worker-builtin"))
+        return gateways["maxUnavailable"], gateways["maxSurge"], workers["maxUnavailable"]
 
-    assert rollout() == {"maxUnavailable": 0, "maxSurge": 1}
+    def set_old_pods(count):
+        release.kubectl("patch", "deployment", "millrace-api", "--subresource=status", "--type=merge", "--patch",
+                        json.dumps({"status": {"replicas": 2 + count, "updatedReplicas": 2}}))
+
+    in_turn, together = (0, 1, 0), ("50%", "100%", "100%")
+    assert rollout() == in_turn
+    set_old_pods(1)
+    assert rollout() == in_turn
     release.kubectl("annotate", "deployment", "millrace-api", "millrace/format-")
-    assert rollout() == {"maxUnavailable": "50%", "maxSurge": "100%"}
-    assert rollout() == {"maxUnavailable": 0, "maxSurge": 1}
+    assert rollout() == together
+    assert rollout() == together, "the first attempt has left an old gateway"
+    set_old_pods(0)
+    assert rollout() == in_turn
 
 
 def test_an_old_keda_is_refused_unless_its_crd_lists_no_fields(release):

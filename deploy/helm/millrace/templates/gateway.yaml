@@ -3,8 +3,6 @@ k8s/base/gateway.yaml and k8s/components/gateway-volume give the reasons for the
 {{- $role := list "api" "gateway" }}
 {{- $usesS3 := include "millrace.usesS3" . }}
 {{- $shareNode := include "millrace.gatewaysShareNode" . }}
-{{- $format := "7" }}
-{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace "millrace-api" }}
 {{- $bucket := .Values.blobs.bucket -}}
 apiVersion: apps/v1
 kind: Deployment
@@ -12,7 +10,7 @@ metadata:
   name: millrace-api
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "millrace.labels" $role }}
-  annotations: {millrace/format: {{ quote $format }}}
+  annotations: {millrace/format: {{ include "millrace.format" . | quote }}}
 spec:
   replicas: {{ .Values.gateway.replicas }}
   revisionHistoryLimit: 3
@@ -22,7 +20,7 @@ spec:
     {{- if and $bucket.url $bucket.keepVolume }}
     {{- /* All at once: a gateway without the bucket would report the new blobs as missing. */}}
     rollingUpdate: {maxUnavailable: 100%, maxSurge: 0}
-    {{- else if and $running (ne $format (dig "metadata" "annotations" "millrace/format" "" $running)) }}
+    {{- else if include "millrace.changesFormat" . }}
     {{- /* The first new gateway fences out the old ones, which stay ready while they refuse. So they must not wait for a second one. */}}
     rollingUpdate: {maxUnavailable: 50%, maxSurge: 100%}
     {{- else }}

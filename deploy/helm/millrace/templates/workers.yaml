@@ -5,6 +5,7 @@ programs and resident give the reasons for these fields. */ -}}
 {{- $fetchesBlobs := include "millrace.workersFetchBlobs" . }}
 {{- $blobVolume := and $fetchesBlobs (not .Values.blobs.bucket.url) | empty | ternary "blobs" "millrace-blob-cache" }}
 {{- $limitsCache := not (hasKey .Values.settings "MILLRACE_BLOB_CACHE_MAX") }}
+{{- $changesFormat := include "millrace.changesFormat" . }}
 {{- $timeLimit := int .Values.timeLimitSeconds }}
 {{- $images := dict "image" "millrace-worker-image" "builtin" "millrace-worker-image" "run" "millrace-worker-python" }}
 {{- $dataGi := include "millrace.gibibytes" (get .Values.settings "MILLRACE_DATA_CACHE_MAX") | max 4 }}
@@ -34,6 +35,9 @@ spec:
   revisionHistoryLimit: 3
   {{- if $isResident }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}
+  {{- else if $changesFormat }}
+  {{- /* Old workers start no job after the fence, so they must not keep the room that new ones need. */}}
+  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 100%, maxSurge: 25%}}
   {{- else }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}}
   {{- end }}
