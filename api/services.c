@@ -365,7 +365,6 @@ static void on_outbox(void *ctx)
     struct gateway *gw = ctx;
 
     relay_kick(gw->relay);
-    bundler_poll(gw->bundler);
     tasks_kick(gw->tasks);
 }
 

@@ -25,11 +25,11 @@ function slotSquares({ slots, busy, jobs }) {
     );
 }
 
-/** A bar with its numbers. Older workers report none. */
-const meter = (used, all, text) =>
-    used === undefined
-        ? h("span", { class: "soft" }, "–")
-        : [h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }), text()];
+/** A bar with its numbers. */
+const meter = (used, all, text) => [
+    h("span", { class: "used", "--part": `${Math.min(100, (100 * used) / all)}%` }),
+    text(),
+];
 
 const drainButton = (worker) =>
     mayOperate() &&

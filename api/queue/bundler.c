@@ -6,7 +6,7 @@
  * Only large jobs and those with a key, a group or options get records before the publish. An idle gateway publishes at
  * once. Bundling stops while Redis is nearly full, because a bundled job may be published before it has a record.
  *
- * The record of a bundled job has no estimate. Until workers have measured some, demand.lua takes each for a tiny job,
+ * The record of a small job has no estimate. Until workers have measured some, demand.lua takes each for a tiny job,
  * so a kind without workers bundles only those.
  */
 #include "api/queue/bundler.h"
@@ -85,9 +85,11 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     memcpy(b->codes, reply->data, KIND_COUNT);
 }
 
-void bundler_poll(struct bundler *b)
+/* Asks the store which kinds may be bundled. */
+static void on_poll(uv_timer_t *timer)
 {
-    const char *names[KIND_COUNT];
+    struct bundler *b = timer->data;
+    const char     *names[KIND_COUNT];
 
     for (int i = 0; i < KIND_COUNT; i++)
         names[i] = kinds[i]->name;
@@ -97,8 +99,6 @@ void bundler_poll(struct bundler *b)
         b->asked_ms = mono_ms();
     store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
-
-static void on_poll(uv_timer_t *timer) { bundler_poll(timer->data); }
 
 static bool is_known(const struct bundler *b) { return b->polled_ms && mono_ms() - b->polled_ms < STALE_MS; }
 

@@ -133,7 +133,7 @@ void lanes_on_depths(struct lanes *l, const int64_t *ready)
     }
 }
 
-bool lanes_are_orphaned(const struct lanes *l, int queue)
+bool lanes_lack_worker(const struct lanes *l, int queue)
 {
     return l->polled_ms && mono_ms() - l->polled_ms < STALE_MS && !l->has_consumer[queue];
 }

@@ -27,7 +27,7 @@ void lanes_on_broker(struct lanes *l); /* the broker went down or came up */
 void lanes_on_store(struct lanes *l);  /* the store is up, and may have lost its data */
 
 /* Returns true if this work queue has no live worker. */
-bool lanes_are_orphaned(const struct lanes *l, int queue);
+bool lanes_lack_worker(const struct lanes *l, int queue);
 
 /* Sum the broker's per-queue numbers over all lanes, for a work queue or for its bundles. Negative if one number is
  * unknown. */

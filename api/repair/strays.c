@@ -32,7 +32,7 @@ struct strays {
 
 static bool is_pool_without_workers(const struct gateway *gw, int queue)
 {
-    return gw->pools.count && queues_kind(queue) == KIND_ID_run && lanes_are_orphaned(gw->lanes, queue);
+    return gw->pools.count && queues_kind(queue) == KIND_ID_run && lanes_lack_worker(gw->lanes, queue);
 }
 
 static bool must_take(const struct strays *s, int queue)

@@ -51,8 +51,10 @@ static char *digested_params(const struct submit *s)
 {
     const char *params = s->msg->params;
 
-    if (s->objects.unbound_params || !s->msg->options[JOB_OPTION_output_object])
-        return xstrdup(s->objects.unbound_params ? s->objects.unbound_params : params);
+    if (s->objects.unbound_params)
+        return xstrdup(s->objects.unbound_params);
+    if (!s->msg->options[JOB_OPTION_output_object])
+        return xstrdup(params);
     return xprintf("{\"job.output\":1%s%s", params[1] == '}' ? "" : ",", params + 1);
 }
 

@@ -430,8 +430,7 @@ enum err remote_grant(struct remote *r, const char *name, const char *request, c
     t.http.is_large = false;
     transfer_set_body(&t, "POST", "application/json", http_body_of(request, strlen(request)));
     e = transfer_run(&t, why);
-    /* an older gateway, or one without a bucket */
-    if (!e && (t.answer.status == 404 || t.answer.status == 405 || t.answer.status == 501)) {
+    if (!e && t.answer.status == 501) { /* the gateway has no bucket */
         atomic_store(&r->has_bucket, false);
         e = fault_set(why, ERR_NO_BLOBS, "the gateway signs no URLs for blob %s", name);
     } else if (!e && t.answer.status != 200) {

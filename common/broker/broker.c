@@ -8,7 +8,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "common/clock.h"
 
@@ -45,7 +44,6 @@ enum err broker_start(uv_loop_t *loop, const struct broker_config *config, const
     b->ctx = ctx;
     b->loop = loop;
     b->armed_ms = INT64_MAX;
-    b->dice = (uint64_t)mono_us() << 20 ^ (uint64_t)getpid() ^ 1;
     b->publisher.outlets = xcalloc((size_t)topology_queue_count(b), sizeof *b->publisher.outlets);
     b->are_open = xcalloc((size_t)topology_queue_count(b), sizeof *b->are_open);
     for (int i = 0; i < config->kind_count; i++)

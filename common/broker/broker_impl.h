@@ -329,7 +329,6 @@ struct broker {
     int        handles;  /* not yet closed */
     int64_t    armed_ms; /* when clock rings, INT64_MAX: never */
     int64_t    now_ms;   /* at the start of this turn */
-    uint64_t   dice;
     bool       publisher_is_up, consumer_is_up; /* as told */
     bool       is_stopped;
 
@@ -350,7 +349,6 @@ void   loop_end_turn(struct broker *b);   /* tells, sends, sets the clock; b may
 void   loop_want_turn(struct broker *b);  /* one more, before the loop sleeps */
 void   loop_say(struct broker *b, struct note *taken);
 void   loop_say_flag(struct broker *b, enum note_type type, bool flag);
-double loop_dice(struct broker *b); /* in [0, 1) */
 void   loop_add_deadline(struct broker *b, struct request *r);
 void   loop_end_request(struct broker *b, struct request *r, enum broker_outcome outcome);
 void   loop_tell(struct broker *b); /* all that was said */

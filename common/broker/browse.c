@@ -17,6 +17,7 @@
 
 #include <stdlib.h>
 
+#include "common/backoff.h"
 #include "common/log.h"
 #include "common/job/retry.h"
 
@@ -24,7 +25,7 @@
 #define CONSUMER_TAG "browse"
 #define PORTION 32    /* messages that one nack returns */
 #define LOOK_MS 10000 /* for one look, also until it begins */
-#define LOCK_MS 50    /* between two tries for the lock */
+#define LOCK_MS 100   /* at most between two tries for the lock */
 #define BACK_MS 5     /* between two looks at whether what was returned is back */
 #define QUIET_MS 2000 /* no further message: somebody else has taken it */
 #define BEGIN_MS 5000 /* for the queue's leader to take the consumer */
@@ -324,7 +325,7 @@ static void on_closed(struct conn *c, const amqp_channel_close_t *close)
     if (w->step == BROWSE_LOCKING && close->reply_code == AMQP_RESOURCE_LOCKED) {
         w->is_locked = false;
         w->step = BROWSE_WAITING;
-        w->wake_ms = b->now_ms + LOCK_MS + (int64_t)(LOCK_MS * loop_dice(b));
+        w->wake_ms = b->now_ms + backoff_ms(1, LOCK_MS);
         return;
     }
     put(c, AMQP_CHANNEL_OPEN_METHOD, &open);

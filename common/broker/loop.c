@@ -68,14 +68,6 @@ void loop_say_flag(struct broker *b, enum note_type type, bool flag)
     loop_say(b, n);
 }
 
-double loop_dice(struct broker *b)
-{
-    b->dice ^= b->dice << 13; /* xorshift64: spreads reconnects, no more is asked of it */
-    b->dice ^= b->dice >> 7;
-    b->dice ^= b->dice << 17;
-    return (double)(b->dice >> 11) / 9007199254740992.0;
-}
-
 /* ---- telling ---- */
 
 static void tell(struct broker *b, struct note *n)

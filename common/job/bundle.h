@@ -19,10 +19,14 @@
 #define BUNDLE_BYTES_MAX 1048576 /* of the body */
 #define BUNDLE_JOB_BYTES 512     /* approximate size of a job without body and params */
 #define BUNDLE_RESULT_MAX 8192   /* per job: the most that a record holds */
+#define BUNDLE_SMALL_BYTES 16384 /* of a job that needs no record before its bundle */
 #define BUNDLE_TYPE "application/vnd.millrace.bundle"
 
 /* A large job gets a record before its bundle is published, with its parameters and estimate. */
-static inline bool bundle_is_large_job(const struct msg *m) { return m->body_len + BUNDLE_JOB_BYTES > 16384; }
+static inline bool bundle_is_large_job(const struct msg *m)
+{
+    return m->body_len + BUNDLE_JOB_BYTES > BUNDLE_SMALL_BYTES;
+}
 
 /* Writes the name of a kind's bundle queue, without the prefix of all queues. */
 void bundle_queue(const char *kind, char out[KIND_BYTES]);

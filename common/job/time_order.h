@@ -2,8 +2,8 @@
 /* time_order.h - how a program's tar gives the order of its files' times without the times.
  *
  * A file's rank is the number of distinct later times in the program. Its mtime in the tar is one of two bases plus
- * that rank, so the tar changes only with the order. The worker turns ranks into recent times (copy.h). The values are
- * in 1976, which workers of 0.4.0 read as "no time". Data has no rank, since jobs with different orders share it. */
+ * that rank, so the tar changes only with the order. The worker turns ranks into recent times (copy.h). Data has no
+ * rank, since jobs with different orders share it. */
 #ifndef MILLRACE_JOB_TIME_ORDER_H
 #define MILLRACE_JOB_TIME_ORDER_H
 

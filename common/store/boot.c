@@ -351,8 +351,6 @@ void boot_start(struct store *s)
 
     store_expect(s);
     boot_login(ac, &s->url, on_check, s);
-    /* redis-node adds replicas only when no unnamed (older) program is left. An ACL may forbid the command. */
-    redisAsyncCommand(ac, NULL, NULL, "CLIENT SETNAME millrace");
     redisAsyncCommand(ac, on_info, s, "INFO"); /* Redis 6 takes one section at most: ask for all */
     guard_ask(s);
 }

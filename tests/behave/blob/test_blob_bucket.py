@@ -146,18 +146,6 @@ def test_workers_move_the_bytes_themselves_and_nobody_logs_a_url(make_site, s3):
 
 
 @pytest.mark.not_core
-def test_a_worker_that_gets_no_urls_goes_through_the_gateway(make_site, garage):
-    site = make_site(garage)
-    fleet, proxy, sent = site.fleet, Proxy(int(site.fleet.gateways[0].url.rpartition(":")[2])), bytearray()
-    proxy.edit_request = lambda data: sent.extend(data) or data.replace(b"/urls ", b"/none ")  # as an older gateway
-    site.start_worker(MILLRACE_BLOB_URL=proxy.url(fleet.gateways[0].url))
-    data = os.urandom(MIB)
-    job = run(fleet, "cat", data=data)
-    assert result(fleet, job) == data and f"PUT /blobs/{job}-".encode() in sent
-    proxy.close()
-
-
-@pytest.mark.not_core
 def test_programs_checkpoints_and_output(make_site, s3):
     site = make_site(s3)
     fleet, other = site.fleet, site.fleet.gateways[1]

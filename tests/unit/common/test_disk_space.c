@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* test_disk_space.c - the levels of a disk against the rules of release 0.5.0, on disks from 16 MiB to 100 TiB. */
+/* test_disk_space.c - the levels of a disk against a plain model of the rules, on disks from 16 MiB to 100 TiB. */
 #include <sys/param.h>
 #include <sys/statvfs.h>
 
