@@ -96,9 +96,11 @@ def test_without_a_confirmation_a_cancel_fails_a_pull_keeps_its_results_and_a_su
     worker.stop()
     job = fleet.submit("spin", seconds=0)
     pair.hold_up()
-    assert [item["id"] for item in fleet.pull()] == [done]
-    assert fleet.call("DELETE", f"/jobs/{job}").status_code == 503
     with ThreadPoolExecutor() as threads:
+        cancel = threads.submit(fleet.call, "DELETE", f"/jobs/{job}")
+        eventually(lambda: pair.primary.client.info()["blocked_clients"], what="a WAIT, behind which the pull queues")
+        assert [item["id"] for item in fleet.pull()] == [done]
+        assert cancel.result().status_code == 503
         before, submit = len(timeouts(gateway)), threads.submit(fleet.submit, "spin", seconds=0)
         eventually(lambda: len(timeouts(gateway)) > before)
         assert not submit.done()

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """drain.lua gives a job more memory once, whatever is repeated or lost."""
 
+import json
+
 import pytest
 from store_scripts import make_pending, server, store  # noqa: F401
 
@@ -36,8 +38,10 @@ def test_a_cancelled_job_does_not_grow(store):
 
 @pytest.mark.parametrize("memory", [b"", b',"memory":"100"'])
 def test_the_stored_message_gets_the_size(store, memory):
-    packed = b'{"id":"a"%s,"memory_max":"900","values":"{\\"a\\":1,\\"memory\\":\\"1\\"}"}\n\0,"memory":"1"'
+    line = b'{"id":"a","epoch":1799441708043256%s,"memory_max":"900","values":"{\\"memory\\":\\"1\\"}","body":14}'
+    body = b'\0,"memory":"1"'
     job = make_pending(store)
-    store.r.hset(f"job:{job.id}", "message", packed % memory)
+    store.r.hset(f"job:{job.id}", "message", line % memory + b"\n" + body)
     assert grow(store, store.leased(job)) == "ok"
-    assert store.r.hget(f"job:{job.id}", "message") == packed % b',"memory":"200"'
+    grown, rest = store.r.hget(f"job:{job.id}", "message").split(b"\n")
+    assert (json.loads(grown), rest) == (json.loads(line % b',"memory":"200"'), body)

@@ -7,7 +7,7 @@ import math
 import pytest
 import redis
 
-from store_scripts import KIND, Job, make_pending, pack, server, store  # noqa: F401  (fixtures)
+from store_scripts import KIND, Answer, Job, make_pending, pack, server, store  # noqa: F401  (fixtures)
 
 REFS = '{"blobs":["a","b"]}'
 
@@ -80,8 +80,9 @@ def test_each_script_of_a_report_gives_its_own_answer_or_error(store):
     renewed, added, beat, told = merged(store, "report", [
         ("renew_all", 60_000, f"job:{lease.job.id}", lease.fence, 7, ""),
         ("accounts", pack({"verb": "add", "posting": "id", "day": "2027-01-03", "uses": '{"ann":[1]}'})),
-        ("beat", "w1", "{}", "", "[]", '{"slots":1}', 0),
-        ("lanes", "told", "w1", 1, KIND, 0, 5, 1)])
+        ("beat", pack({"name": "w1", "json": "{}", "samples": "", "slots": "[]", "profile": '{"slots":1}', "busy": 0})),
+        ("lanes", pack({"verb": "report", "worker": "w1", "slots": 1,
+                        "lanes": [{"kind": KIND, "lane": 0, "ms": 5, "waiting": 1}]}))])
     assert renewed == ["ok", "a"] and store.record(lease.job)["cpu"] == "7"
     assert isinstance(added, redis.ResponseError) and "WRONGTYPE" in str(added)
-    assert beat[:4] == ["ok", 1, "", 0] and told[1].startswith(f"{KIND} 0 ")
+    assert Answer(beat).workers == 1 and Answer(told).data.startswith(f"{KIND} 0 ")
