@@ -193,7 +193,7 @@ def test_only_an_upgrade_to_another_format_replaces_the_pods_together(release):
         release.kubectl("patch", "deployment", "millrace-api", "--subresource=status", "--type=merge", "--patch",
                         json.dumps({"status": {"replicas": 2 + count, "updatedReplicas": 2}}))
 
-    in_turn, together = (0, 1, 0), ("50%", "100%", "100%")
+    in_turn, together = (0, 1, 0), ("50%", "100%", "50%")
     assert rollout() == in_turn
     set_old_pods(1)
     assert rollout() == in_turn

@@ -151,7 +151,7 @@ def test_an_upgrade_from_the_last_release_equals_a_new_fleet(api_server, overlay
     fleet.apply("programs")
     assert fleet.specs()["Deployment/millrace-api"]["strategy"]["rollingUpdate"] == {
         "maxUnavailable": "50%", "maxSurge": "100%"}
-    assert fleet.specs()["Deployment/millrace-worker-run"]["strategy"]["rollingUpdate"]["maxUnavailable"] == "100%"
+    assert fleet.specs()["Deployment/millrace-worker-run"]["strategy"]["rollingUpdate"]["maxUnavailable"] == "50%"
     fleet.apply("programs")  # the format no longer changes
     assert fleet.specs() == expected
     fleet.assert_pods_are_admitted()

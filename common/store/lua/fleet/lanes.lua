@@ -8,7 +8,7 @@
 -- share of its own, so that an admin's priorities count against all senders. Workers serve the share that has spent the
 -- least, and within it the lane that has.
 --
--- Each `verb` returns ok{data}, a text.
+-- What a `verb` returns is a text, in ok{data}.
 -- pick{kind, owner, priority, weight, admin, small_us, coming, unconfirmed}: the lane for the sender's next jobs, and
 -- `own`, `guest` (in lane 0, because few jobs wait) or `limited` (the sender has `slots=`). admin: 1 or 0. small_us: run
 -- time of one job, 0 if the jobs are not small. coming: jobs that are not counted yet. unconfirmed: bit mask of the lanes

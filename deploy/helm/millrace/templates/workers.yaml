@@ -36,8 +36,9 @@ spec:
   {{- if $isResident }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 1, maxSurge: 0}}
   {{- else if $changesFormat }}
-  {{- /* Old workers start no job after the fence, so they must not keep the room that new ones need. */}}
-  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 100%, maxSurge: 25%}}
+  {{- /* Old workers start no job after the fence, so they must not keep the room that new ones need. Half of them
+  stay in case no new gateway can serve. Without a surge, Kubernetes stops at least one. */}}
+  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 50%, maxSurge: 0}}
   {{- else }}
   strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 25%}}
   {{- end }}
