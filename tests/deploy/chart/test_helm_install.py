@@ -186,7 +186,7 @@ def test_only_an_upgrade_to_another_format_replaces_the_pods_together(release):
     def rollout():
         release.install({})
         gateways, workers = (release.get("deploy", name)["spec"]["strategy"]["rollingUpdate"]
-                             for name in ("millrace-api", "millrace-worker-builtin"))
+                             for name in ("millrace-api", "millrace-worker-hash"))
         return gateways["maxUnavailable"], gateways["maxSurge"], workers["maxUnavailable"]
 
     def set_old_pods(count):
