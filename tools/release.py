@@ -15,7 +15,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-SECTIONS = ("Upgrade", "New", "Changed", "Fixed")
+SECTIONS = ("Upgrade", "New")
 VERSION_LINE = re.compile(r"^(project\(millrace VERSION )([0-9.]+)", re.MULTILINE)
 PACKAGE = "clients/python/millrace/_version.py"
 PACKAGE_LINE = re.compile(r'^(__version__ = ")([0-9.]+)', re.MULTILINE)

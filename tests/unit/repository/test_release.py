@@ -14,7 +14,7 @@ sys.path.insert(0, str(ROOT / "tools"))
 
 import release  # noqa: E402
 
-OTHER_LISTS = "### New\n\n- B\n\n### Changed\n\n- C\n\n### Fixed\n\n- D"
+NEW = "### New\n\n- B"
 
 
 @pytest.fixture
@@ -52,12 +52,13 @@ def test_a_chart_of_another_version_is_reported(copy):
 
 
 @pytest.mark.parametrize("text, fault", [
-    ("### Upgrade\n\n- A\n\n### New\n\n- B", "in this order"),
-    (f"{OTHER_LISTS}\n\n### Upgrade\n\n- A", "in this order"),
-    (f"### Upgrade\n\n{OTHER_LISTS}", "'Upgrade' is a list"),
-    (f"### Upgrade\n\n- A, since 2026-01-31\n\n{OTHER_LISTS}", "is a date"),
-    (f"### Upgrade\n\n- A (#12)\n\n{OTHER_LISTS}", "number of an issue"),
-    (f"### Upgrade\n\n- A, by 9186f16c\n\n{OTHER_LISTS}", "is a commit"),
+    ("### Upgrade\n\n- A", "in this order"),
+    (f"### Upgrade\n\n- A\n\n{NEW}\n\n### Fixed\n\n- C", "in this order"),
+    (f"{NEW}\n\n### Upgrade\n\n- A", "in this order"),
+    (f"### Upgrade\n\n{NEW}", "'Upgrade' is a list"),
+    (f"### Upgrade\n\n- A, since 2026-01-31\n\n{NEW}", "is a date"),
+    (f"### Upgrade\n\n- A (#12)\n\n{NEW}", "number of an issue"),
+    (f"### Upgrade\n\n- A, by 9186f16c\n\n{NEW}", "is a commit"),
 ])
 def test_malformed_release_notes_are_reported(text, fault):
     assert [fault in found for found in release.faults_of(text)] == [True]
