@@ -2,9 +2,9 @@
 
 # The page for browsers, as C arrays.
 file(GLOB page_files CONFIGURE_DEPENDS page/*.html page/*.css page/*.js)
-add_executable(pack-page page/pack_page.c)
-target_link_libraries(pack-page PkgConfig::zlib)
-add_custom_command(OUTPUT page_files.c COMMAND pack-page page_files.c ${page_files} DEPENDS pack-page ${page_files} VERBATIM)
+add_custom_command(OUTPUT page_files.c DEPENDS page/embed.cmake ${page_files} VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_CURRENT_BINARY_DIR}/page_files.c "-DFILES=${page_files}"
+            -P ${CMAKE_CURRENT_SOURCE_DIR}/page/embed.cmake)
 add_library(page_files OBJECT page_files.c)
 
 # GLib is not linked: schedules/zone.c loads it on demand.
@@ -18,7 +18,6 @@ target_link_libraries(gateway_libraries INTERFACE curl_loaded glib_loaded reclai
     PkgConfig::zlib)
 
 file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c */*.c)
-list(REMOVE_ITEM sources page/pack_page.c)
 add_executable(millrace-api ${sources} $<TARGET_OBJECTS:page_files>)
 target_link_libraries(millrace-api PRIVATE gateway_libraries)
 install(TARGETS millrace-api RUNTIME)

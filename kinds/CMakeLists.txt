@@ -15,13 +15,7 @@ files_of(matrix_spec matrix/spec
 files_of(image_spec image/spec spec ops)
 files_of(command_spec command/spec spec list entry fill sent data multipart language installed manifest variables build
     in_place)
-# The program of a warm interpreter, as a text.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS command/run/guard/warm.py)
-file(READ command/run/guard/warm.py warm_python HEX)
-string(REGEX REPLACE "(..)" "0x\\1," warm_python "${warm_python}")
-file(CONFIGURE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c CONTENT
-    "extern const char warm_python[];\nconst char warm_python[] = {@warm_python@ 0};\n" @ONLY)
-add_library(kind_specs STATIC ${CMAKE_CURRENT_BINARY_DIR}/warm_python.c kind.c args.c batch.c bind.c decode.c media.c render.c unknown.c
+add_library(kind_specs STATIC kind.c args.c batch.c bind.c decode.c media.c render.c unknown.c
     hash/spec.c spin/spec.c ${matrix_spec} ${image_spec} ${command_spec})
 target_link_libraries(kind_specs PUBLIC ground PRIVATE PkgConfig::zlib)
 

@@ -127,7 +127,6 @@ RULES = [
     (r"kinds/.*", rf"{GROUND}|{SPECS}|kinds/(task|raw|crew|checkpoint_files)\.h", r"jansson\.h"),
     (r"api/http/(http|request)\.c|api/http/http_impl\.h", rf"{GROUND}|api/.*", r"microhttpd\.h|uv\.h"),
     (r"api/http/(certificate|tls)\.[ch]", rf"{GROUND}|api/http/(certificate|tls)\.h", r"gnutls/.*"),
-    (r"api/page/pack_page\.c", r"(?!)", r"zlib\.h"),
     (r"api/auth/auth\.c", rf"{GROUND}|api/.*", r"openssl/.*"),
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|reading|grant|reclaim)\.h|{S3}|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),

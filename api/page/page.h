@@ -1,5 +1,5 @@
 /* SPDX-License-Identifier: Apache-2.0 */
-/* page.h - the web page's handlers, and its files as pack_page.c embeds them. */
+/* page.h - the web page's handlers, and its files as embed.cmake embeds them. */
 #ifndef MILLRACE_PAGE_H
 #define MILLRACE_PAGE_H
 

@@ -26,7 +26,10 @@ static const char python_probe[] =
     "print('\\n' + json.dumps({'error': error, 'versions': found, 'platform': platform, 'executable': sys.executable,\n"
     "                         'installed': installed}))\n";
 
-extern const char warm_python[]; /* run/guard/warm.py, embedded by the build */
+/* ccache:disable, since it would not notice a change of the embedded file */
+static const char warm_python[] = {
+#embed "../run/guard/warm.py" suffix(, 0)
+};
 
 static const struct language languages[] = {{"python", "-c", python_probe, warm_python, "cm"}};
 
