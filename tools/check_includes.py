@@ -131,7 +131,7 @@ RULES = [
     (r"api/.*", rf"{GROUND}|common/(store|broker|blob|reclaim)/(store|store_gateway|record|quota|tally|broker|browse|blob|reading|grant|reclaim)\.h|{S3}|{SPECS}|api/.*", r"uv\.h|jansson\.h"),
     (r"cli/client/(http|exchange)\.[ch]", rf"{GROUND}|cli/.*", r"curl/.*|jansson\.h"),
     (r"cli/map/core/.*", rf"{GROUND}|cli/(markers|messages|progress|query|replace|scratch)\.h|cli/map/core/.*", r"jansson\.h"),
-    (r"cli/.*", rf"{GROUND}|{VOUCHER}|cli/.*", r"jansson\.h"),
+    (r"cli/.*", rf"{GROUND}|{VOUCHER}|kinds/kinds\.def|cli/.*", r"jansson\.h"),
     (r"worker/executor/.*", rf"{GROUND}|{SPECS}|kinds/(task|crew|checkpoint_files|matrix/run/kernel|image/run/prepare|command/run/(launch|files/folder|guard/tree|sandbox/(installation|sandbox)))\.h|worker/frame\.h|worker/executor/.*",
      r"(?!)"),
     (r"worker/objects/.*", rf"{GROUND}|common/s3/(transfer|threads|retry)\.h|{SPECS}|kinds/command/run/files/(cache|shared|unpack)\.h|worker/(?!executor).*",

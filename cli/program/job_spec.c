@@ -61,6 +61,20 @@ static enum outcome add_objects(const struct line *line, struct job_spec *spec)
     return EXIT_OK;
 }
 
+static bool is_kind(const char *word)
+{
+    static const char *const names[] = {
+#define KIND(name, executor) #name,
+#include "kinds/kinds.def"
+#undef KIND
+    };
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (!strcmp(word, names[i]))
+            return true;
+    return false;
+}
+
 /* "--" may also just end the options: after a KIND, or before what reads as KIND NAME=VALUE... */
 static bool has_program(const struct line *line)
 {
@@ -71,7 +85,7 @@ static bool has_program(const struct line *line)
     for (const char *const *word = line->program + 1; *word; word++)
         if (!strchr(*word, '=') || **word == '-')
             return true;
-    return program_option_given(line, SPEC_PROGRAM) || line_has(line, ENVIRONMENT) || strchr(line->operands[0], '/');
+    return program_option_given(line, SPEC_PROGRAM) || line_has(line, ENVIRONMENT) || !is_kind(line->operands[0]);
 }
 
 /* "-- PROGRAM ARGUMENT.." is short for "run arg=PROGRAM arg=ARGUMENT.. program=ID". */

@@ -10,6 +10,7 @@
 
 struct restarts {
     int64_t    count;
+    json_t    *ids; /* of those runs, as the names of an object */
     struct buf names;
     bool       has_in_place; /* any job was in place */
 };

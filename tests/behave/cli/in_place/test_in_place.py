@@ -141,6 +141,18 @@ def test_a_worker_runs_only_what_was_signed(sh, value, numbers, body, code):
     assert len(sh.words("starts")) == 1 + (code != "not-allowed")
 
 
+@pytest.mark.not_core
+def test_a_retried_run_is_named_once(sh):
+    sh("millrace sweep --in-place --name again --array 1-1 -- sh -c 'echo {index}; test -e flag'", JOB)
+    sh("touch flag; millrace retry again")
+    assert "1 run started more than once" in sh("millrace wait again").stderr
+
+
+@pytest.mark.not_core
+def test_a_program_needs_no_argument(sh):
+    assert sh("millrace result --wait $(millrace submit --in-place -- uname < /dev/null)").stdout == "Linux\n"
+
+
 @pytest.mark.not_core(but=["default"])
 @pytest.mark.parametrize(("option", "starts"), [("", 1), ("--param attempts=2", 2)], ids=["default", "asked"])
 def test_a_time_limit_is_retried_only_on_request(sh, option, starts):
