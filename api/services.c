@@ -354,6 +354,7 @@ static void on_store(void *ctx, bool is_up)
     spares_send_waiting(gw->spares);
     if (!is_up)
         return;
+    bundler_poll(gw->bundler);
     surplus_on_store(gw->surplus);
     lanes_on_store(gw->lanes);
     holds_on_store_up(gw);

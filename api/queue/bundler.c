@@ -85,11 +85,9 @@ static void on_readers(void *ctx, const struct store_reply *reply)
     memcpy(b->codes, reply->data, KIND_COUNT);
 }
 
-/* Asks the store which kinds may be bundled. */
-static void on_poll(uv_timer_t *timer)
+void bundler_poll(struct bundler *b)
 {
-    struct bundler *b = timer->data;
-    const char     *names[KIND_COUNT];
+    const char *names[KIND_COUNT];
 
     for (int i = 0; i < KIND_COUNT; i++)
         names[i] = kinds[i]->name;
@@ -99,6 +97,8 @@ static void on_poll(uv_timer_t *timer)
         b->asked_ms = mono_ms();
     store_readers(b->gw->store, names, KIND_COUNT, on_readers, b);
 }
+
+static void on_poll(uv_timer_t *timer) { bundler_poll(timer->data); }
 
 static bool is_known(const struct bundler *b) { return b->polled_ms && mono_ms() - b->polled_ms < STALE_MS; }
 

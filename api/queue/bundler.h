@@ -11,6 +11,7 @@ struct gateway;
 
 void bundler_start(struct gateway *gw);
 void bundler_stop(struct gateway *gw);           /* unpublished jobs end with BROKER_DOWN */
+void bundler_poll(struct bundler *b);            /* asks the store now which kinds may be bundled */
 void bundler_pause(struct bundler *b, int kind); /* stops bundling a paused kind before the next poll */
 
 /* Returns true if this job may go into a bundle now. work_us and result_bytes are the kind's estimates. */

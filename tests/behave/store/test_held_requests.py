@@ -21,6 +21,7 @@ from store_scripts import as_resp, function_of, load_library, refusing, run_scri
 
 ENQUEUE = "/enqueue?iterations=1"
 LINES = json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "1-3"}) + "\n"
+UNBUNDLED_LINES = json.dumps(json.loads(LINES) | {"params": {"iterations": 1, "deadline": 86400}}) + "\n"
 
 
 class Outage:
@@ -146,7 +147,7 @@ def test_a_submit_in_flight_makes_one_job(fleet, outage, is_run):
     for script in "create", "accept":
         interrupt(script, "PUT", f"{ENQUEUE}&group={group.id}", data=bytes(1 << 20),
                   headers={"Idempotency-Key": script})
-        interrupt(script, "POST", f"/groups/{group.id}/jobs", data=LINES)
+        interrupt(script, "POST", f"/groups/{group.id}/jobs", data=UNBUNDLED_LINES)
     fleet.start_worker()
     for script in "bundle_create", "bundle":
         fleet.await_bundles()
