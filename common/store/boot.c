@@ -281,10 +281,20 @@ static void on_boot_called(redisAsyncContext *ac, void *reply, void *data)
         on_booted(ac, reply, s);
 }
 
+static void on_fence_called(redisAsyncContext *ac, void *reply, void *data)
+{
+    const struct store *s = data;
+    const redisReply   *r = reply;
+
+    if (r && r->type == REDIS_REPLY_STRING)
+        log_event(EVENT_STORE_MIGRATING, LOG_TEXT("host", s->url.host), LOG_INT("port", s->url.port));
+    on_boot_called(ac, reply, data);
+}
+
 static void call_boot(struct store *s, bool fences)
 {
-    redisAsyncCommand(link_context(s->link), on_boot_called, s, "FCALL boot_%s 0 %s %s %d", library_id, s->run_id,
-                      s->epoch_text, fences);
+    redisAsyncCommand(link_context(s->link), fences ? on_fence_called : on_boot_called, s, "FCALL boot_%s 0 %s %s %d",
+                      library_id, s->run_id, s->epoch_text, fences);
 }
 
 static void ask_epoch(struct store *s)

@@ -26,7 +26,7 @@ def test_a_worker_takes_no_message_until_a_gateway_has_migrated(older, servers, 
     with servers.amqp() as connection:
         assert connection.channel().queue_declare("millrace.hash", passive=True).method.consumer_count == 0
     assert older.get("epoch") == "1"
-    fleet.start_gateway()
+    assert len(fleet.start_gateway().events("store-migrating")) == 1
     assert fleet.wait_end(fleet.submit_hash(b"x"))["state"] == "completed"
     assert not older.exists("settling", "work:gaps"), "no write was lost"
 
