@@ -300,7 +300,7 @@ def test_a_full_redis_refuses_new_jobs_and_settles_old_ones(servers, fleet):
     store = servers.store()
     store.config_set("maxmemory", 1)
     try:
-        answer = fleet.call("PUT", "/enqueue?iterations=1", data=b"x")
+        answer = fleet.call("PUT", "/enqueue?iterations=1&deadline=86400", data=b"x")  # a bundle precedes its records
         assert answer.status_code == 503 and answer.json()["code"] == "store-full" and answer.headers["Retry-After"]
         fleet.start_worker()
         all_complete(fleet, jobs)

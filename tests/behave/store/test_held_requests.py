@@ -21,6 +21,7 @@ from store_scripts import as_resp, function_of, load_library, refusing, run_scri
 
 ENQUEUE = "/enqueue?iterations=1"
 LINES = json.dumps({"kind": "hash", "params": {"iterations": 1}, "input": "{index}", "array": "1-3"}) + "\n"
+UNBUNDLED = ENQUEUE + "&deadline=86400"  # a deadline keeps a job out of bundles
 UNBUNDLED_LINES = json.dumps(json.loads(LINES) | {"params": {"iterations": 1, "deadline": 86400}}) + "\n"
 
 
@@ -231,7 +232,7 @@ def test_a_held_request_removes_nothing_for_a_client_that_has_left(fleet, outage
 def test_beyond_the_time_all_get_503(fleet, outage, seconds):
     outage.start_gateway(MILLRACE_HOLD_SECONDS=seconds)
     outage.begin_at("create", is_run=False)
-    in_flight = outage.send("PUT", ENQUEUE, data=b"x")
+    in_flight = outage.send("PUT", UNBUNDLED, data=b"x")
     outage.await_begin()
     for answer in fleet.call("PUT", ENQUEUE, data=b"x"), in_flight.result(), fleet.call("GET", "/readyz"):
         refused(answer, 503, "store-down")
@@ -278,7 +279,8 @@ def test_more_large_bodies_are_held_than_can_be_written_at_once(outage):
     assert all(map(ids_of, submits))
 
 
-@pytest.mark.parametrize("start, body", [(f"PUT {ENQUEUE}", b"x"), ("POST /jobs", LINES.encode())])
+@pytest.mark.parametrize("start, body", [(f"PUT {UNBUNDLED}", b"x"), ("POST /jobs", UNBUNDLED_LINES.encode())],
+                         ids=["one", "batch"])
 def test_a_client_that_has_left_makes_no_job(fleet, outage, start, body):
     outage.start_gateway()
     outage.begin_at("create", is_run=True)
@@ -446,7 +448,7 @@ def test_a_stopping_gateway_answers_its_held_requests(outage, is_back, seconds):
     """Other requests get 10 s to finish."""
     outage.start_gateway()
     outage.begin_at("create", is_run=False)
-    requests = [outage.send("PUT", ENQUEUE, data=b"in flight")]
+    requests = [outage.send("PUT", UNBUNDLED, data=b"in flight")]
     outage.await_begin()
     requests.append(outage.send("PUT", ENQUEUE, data=b"held"))
     outage.await_held(1)

@@ -284,6 +284,7 @@ def test_a_replayed_accept_does_not_create_a_job_that_it_had_refused(store):
 
 def test_gateways_learn_which_kinds_have_a_worker_and_which_are_paused(store):
     for kind in "hash", "matrix":
-        store.ask("lanes", verb="report", worker="w1", slots=1, lanes=[{"kind": kind, "lane": 0, "ms": 0, "waiting": -1}])
+        store.ask("lanes", verb="report", worker="w1", slots=1,
+                  lanes=[{"kind": kind, "lane": 0, "ms": 0, "waiting": -1}])
     store.r.hset("paused", "matrix", 1)
     assert store.ask("readers", kinds=["hash", "matrix", "image"]).data == "ypn"

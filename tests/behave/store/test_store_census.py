@@ -2,7 +2,6 @@
 """Summaries of the fleet agree with the workers' beats, without reading each."""
 
 import hashlib
-import json
 
 import pytest
 from store_scripts import pack, server, store  # noqa: F401

@@ -15,7 +15,8 @@ class Lanes:
 
     def report(self, *lanes, worker="w1", slots=SLOTS):
         """A worker's report of (lane, ms, waiting) tuples. Returns {lane: slot time spent}."""
-        rows = [{"kind": KIND, "lane": lane, "ms": ms, "waiting": waiting} for lane, ms, waiting in lanes or [(0, 0, -1)]]
+        rows = [{"kind": KIND, "lane": lane, "ms": ms, "waiting": waiting}
+                for lane, ms, waiting in lanes or [(0, 0, -1)]]
         text = self.store.ask("lanes", verb="report", worker=worker, slots=slots, lanes=rows).data
         self.rows = {int(words[1]): words for words in map(str.split, text.splitlines())}
         assert {words[0] for words in self.rows.values()} <= {KIND}
@@ -27,7 +28,8 @@ class Lanes:
         return int(text.split()[0])
 
     def poll(self, durable=0, waiting=0):
-        return self.store.ask("lanes", verb="poll", queues=[{"kind": KIND, "durable": durable, "waiting": waiting}]).data
+        queue = {"kind": KIND, "durable": durable, "waiting": waiting}
+        return self.store.ask("lanes", verb="poll", queues=[queue]).data
 
 
 @pytest.fixture

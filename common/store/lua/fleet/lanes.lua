@@ -266,6 +266,9 @@ end
 
 -- ---- pick ----
 
+local is_small = request.small_us ~= '0'
+local is_limited = verb == 'pick' and call('HEXISTS', 'slot-limits', request.owner) == 1
+
 local function is_own(lanes, lane)
     return lanes['owner:' .. lane] == request.owner and (lanes['priority:' .. lane] or 'normal') == request.priority
 end
@@ -283,7 +286,7 @@ end
 
 local function is_quiet(lanes)
     local pending, slots = count_pending(lanes.kind) + request.coming, number(lanes, 'slots')
-    if pending < slots or not request.is_small then
+    if pending < slots or not is_small then
         return pending < slots
     end
     local pace = call('HMGET', 'pace', lanes.kind .. '|jobs', lanes.kind .. '|seconds')
@@ -320,7 +323,7 @@ end
 
 -- Lane 0 is the fallback for all jobs, so it is never given to a low priority or a sender with a slot limit.
 local function pick(lanes)
-    local is_plain = request.priority == 'normal' and not request.is_limited
+    local is_plain = request.priority == 'normal' and not is_limited
     if call('EXISTS', 'lane-readers:' .. lanes.kind) == 0 then
         lanes.slots = 0 -- the stored number is that of workers that have left
         if lanes.highest == 0 and count_pending(lanes.kind) > 1 then -- nobody reports this backlog
@@ -331,8 +334,8 @@ local function pick(lanes)
         return take(lanes, 0)
     end
     local own, free = search(lanes)
-    local may_join = request.priority ~= 'low' and not request.is_limited and is_quiet(lanes)
-    local stays = own and is_held(lanes, own) and not may_join and not request.is_small -- keeps the order of its jobs
+    local may_join = request.priority ~= 'low' and not is_limited and is_quiet(lanes)
+    local stays = own and is_held(lanes, own) and not may_join and not is_small -- keeps the order of its jobs
     if is_plain and not is_held(lanes, 0) and not stays then
         return take(lanes, 0)
     elseif may_join then
@@ -342,11 +345,10 @@ local function pick(lanes)
 end
 
 if verb == 'pick' then
-    request.is_small, request.is_limited = request.small_us ~= '0', call('HEXISTS', 'slot-limits', request.owner) == 1
     local lanes = read(request.kind)
     local lane, word = pick(lanes)
     save(lanes)
-    return {'ok', data = lane .. ' ' .. (request.is_limited and 'limited' or word or 'own')}
+    return {'ok', data = lane .. ' ' .. (is_limited and 'limited' or word or 'own')}
 end
 
 -- ---- takeover, limits, poll ----

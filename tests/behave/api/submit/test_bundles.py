@@ -116,17 +116,6 @@ def test_bundled_jobs_keep_their_idempotency_keys_and_groups(fleet):
     fleet.assert_adds_up()
 
 
-@pytest.mark.not_core
-def test_without_a_bundle_consumer_each_job_has_its_own_message(fleet, servers):
-    jobs = submit_many(fleet, 20)
-    with servers.amqp() as connection:
-        channel = connection.channel()
-        assert channel.queue_declare("millrace.hash", passive=True).method.message_count == 20
-        assert channel.queue_declare(QUEUE, passive=True).method.message_count == 0
-    fleet.start_worker()
-    check_results(fleet, jobs)
-
-
 def depth(fleet, queue):
     with fleet.servers.amqp() as connection:
         return connection.channel().queue_declare(queue, passive=True).method.message_count

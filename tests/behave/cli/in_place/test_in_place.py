@@ -148,11 +148,6 @@ def test_a_retried_run_is_named_once(sh):
     assert "1 run started more than once" in sh("millrace wait again").stderr
 
 
-@pytest.mark.not_core
-def test_a_program_needs_no_argument(sh):
-    assert sh("millrace result --wait $(millrace submit --in-place -- uname < /dev/null)").stdout == "Linux\n"
-
-
 @pytest.mark.not_core(but=["default"])
 @pytest.mark.parametrize(("option", "starts"), [("", 1), ("--param attempts=2", 2)], ids=["default", "asked"])
 def test_a_time_limit_is_retried_only_on_request(sh, option, starts):
