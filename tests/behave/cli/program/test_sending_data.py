@@ -193,6 +193,11 @@ def test_a_map_resumes_with_the_same_data_or_with_changed_data(ann, tmp_path):
 
 
 @pytest.mark.not_core
+def test_a_program_needs_neither_files_nor_arguments(ann):
+    assert ann.out("result", "--wait", ann.out("submit", "--", "uname")) == "Linux"
+
+
+@pytest.mark.not_core
 def test_a_terminal_shows_what_is_sent_and_the_progress(ann):
     write_data("one", 9 * MIB)
     ours, theirs = pty.openpty()
