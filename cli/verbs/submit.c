@@ -237,23 +237,20 @@ static enum outcome submit_named(struct cli *cli, json_t *job, const struct rang
 /* ---- the job of the command line ---- */
 
 /* An array, or a job whose input is a blob: only a line of a batch can say these. */
-static enum outcome run_line(struct cli *cli, const struct job_spec *spec)
+static enum outcome run_line(struct cli *cli, const struct job_spec *spec, const struct ranges *ranges)
 {
-    const char      *range = line_text(&cli->line, ARRAY_OPTION, NULL);
-    struct ranges    ranges = {0};
     json_t          *job = NULL;
     struct job_batch b;
-    enum outcome     o = range && !job_batch_ranges(range, &ranges) ? EXIT_USAGE : job_spec_line(&cli->line, spec, &job);
+    enum outcome     o = job_spec_line(&cli->line, spec, &job);
 
     if (!o)
-        o = job_check_array_output(job, ranges_size(&ranges));
+        o = job_check_array_output(job, ranges_size(ranges));
     if (!o && line_has(&cli->line, NAME_OPTION)) {
-        o = submit_named(cli, job, &ranges);
+        o = submit_named(cli, job, ranges);
     } else if (!o) {
         begin_batch(cli, &b);
-        o = end_batch(&b, range ? job_batch_array(&b, job, &ranges) : add_job(&b, job));
+        o = end_batch(&b, ranges->count ? job_batch_array(&b, job, ranges) : add_job(&b, job));
     }
-    ranges_free(&ranges);
     json_decref(job);
     return o;
 }
@@ -298,19 +295,22 @@ static enum outcome run_one(struct cli *cli, const struct job_spec *spec)
 static enum outcome run(struct cli *cli)
 {
     const struct line *line = &cli->line;
-    struct job_spec    spec;
+    const char        *range = line_text(line, ARRAY_OPTION, NULL);
+    struct ranges      ranges = {0};
+    struct job_spec    spec = {0};
     enum outcome       o = check_naming(line);
 
     if (o)
         return o;
     if (line_has(line, JOBS_OPTION))
         return run_file(cli);
-    o = job_spec_read(cli, &spec);
+    o = range && !job_batch_ranges(range, &ranges) ? EXIT_USAGE : job_spec_read(cli, &spec); /* which sends a program */
     if (!o)
-        o = line_has(line, ARRAY_OPTION) || line_has(line, SPEC_BLOB) ? run_line(cli, &spec) : run_one(cli, &spec);
+        o = range || line_has(line, SPEC_BLOB) ? run_line(cli, &spec, &ranges) : run_one(cli, &spec);
     if (o == EXIT_REFUSED)
         job_spec_explain_refusal(line);
     job_spec_free(&spec);
+    ranges_free(&ranges);
     return o;
 }
 
